@@ -32,14 +32,6 @@ func (s *Store) Clustered() bool { return s.options.Cluster != nil }
 // DiskStalled reports whether a write to the metadata disk has been in progress for longer than Cluster.DiskTimeout.
 func (s *Store) DiskStalled() bool { return s.stalled.Load() }
 
-// QuorumWorksWithout reports whether this node's metadata disk is stalled while another node leads the quorum. That
-// implies that a majority of the voters have working disks, because a voter with a stalled disk neither votes nor
-// reports a leader.
-func (s *Store) QuorumWorksWithout() bool {
-	leader := s.leaderFound.Load()
-	return s.suspended.Load() && leader != nil && leader.Address != "" && leader.ID != s.options.NodeID
-}
-
 // SetUnhealthy sets whether this node is unhealthy, and so should hand the quorum leadership to a healthy voter.
 func (s *Store) SetUnhealthy(unhealthy bool) { s.unhealthy.Store(unhealthy) }
 

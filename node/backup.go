@@ -111,7 +111,7 @@ func backupSetup(b *base.Base) func(*image.Image) health.BackupSetup {
 	return func(img *image.Image) health.BackupSetup {
 		interval, isSet := backupInterval(b, img)
 		return health.BackupSetup{
-			HasStore: hasStore, Uploads: uploads, Wanted: interval > 0,
+			HasStore: hasStore, Uploads: uploads,
 			Undecided: uploads && !isSet && interval == 0,
 			Locked:    img.BrokerConfig(image.DefaultsName)[lockedBucketKey] != "",
 			Waiting:   withoutStore(img, b.Config.NodeID),

@@ -16,8 +16,7 @@ import (
 )
 
 // directories updates the metadata when a replica moves to another log directory, and reassigns the broker's replicas
-// if all its directories fail. It proposes the changes itself, conditional on the partition epoch, so it works with a
-// controller of any release.
+// if all its directories fail. It proposes the changes itself, conditional on the partition epoch.
 type directories struct {
 	base    *base.Base
 	member  *registration.Member

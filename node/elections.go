@@ -7,7 +7,6 @@ import (
 
 	"github.com/firnlog/firn/admin/health"
 	"github.com/firnlog/firn/broker/storage"
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/controller"
@@ -23,8 +22,7 @@ import (
 func newElections(b *base.Base) *convert.Elections {
 	return convert.NewElections(func(img *image.Image, topic image.TopicInfo) bool {
 		interval, _ := backupInterval(b, img)
-		return interval > 0 && b.Live().Tier.Enabled && img.Supports(feature.Backup) &&
-			backup.HasRecordsOf(topic, b.Layers(img))
+		return interval > 0 && b.Live().Tier.Enabled && backup.HasRecordsOf(topic, b.Layers(img))
 	})
 }
 

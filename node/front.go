@@ -24,7 +24,6 @@ import (
 	"github.com/firnlog/firn/cluster/link/check"
 	"github.com/firnlog/firn/cluster/registration"
 	"github.com/firnlog/firn/cluster/tables"
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/httpaddr"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/network"
@@ -266,7 +265,7 @@ const offlineLogsTimeout = 2 * time.Second
 
 // ElectUnclean implements api.Placement. It avoids the replicas that have reported an offline log to the controller.
 func (p placement) ElectUnclean(img *image.Image, wanted []kafka.TopicIDPartition) []command.PartitionChange {
-	if img.Alone() || !img.Supports(feature.OfflineLogReports) {
+	if img.Alone() {
 		return p.Placement.ElectUnclean(img, wanted)
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), offlineLogsTimeout)

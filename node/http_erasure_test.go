@@ -9,15 +9,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/firnlog/firn/admin/view"
-	"github.com/firnlog/firn/metastore/command"
 )
 
 func TestErasureNeedsDeleteOnTheTopicAndAlterOnTheCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := startSecuredNode(t)
-		if _, err := n.base.Meta.Propose(t.Context(), command.SetFeatureLevel{Name: command.Feature, Level: command.Level6}); err != nil {
-			t.Fatal(err)
-		}
 		expect := func(user, request string, want int, words string) {
 			t.Helper()
 			if status, body := n.call(user, request); status != want || !strings.Contains(body, words) {

@@ -7,7 +7,6 @@ import (
 	"testing/synctest"
 
 	"github.com/firnlog/firn/admin/view"
-	"github.com/firnlog/firn/metastore/command"
 )
 
 func TestDroppingRemoteRecordsNeedsAlterOnTheCluster(t *testing.T) {
@@ -26,9 +25,6 @@ func TestDroppingRemoteRecordsNeedsAlterOnTheCluster(t *testing.T) {
 func TestUndoNeedsAlterOnTheClusterAndIsAudited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := startSecuredNode(t)
-		if _, err := n.base.Meta.Propose(t.Context(), command.SetFeatureLevel{Name: command.Feature, Level: command.Level3}); err != nil {
-			t.Fatal(err)
-		}
 		for _, path := range []string{view.PathUndoTopic, view.PathUndoRecords, view.PathUndoDrop} {
 			for _, user := range []string{"viewer", "reader"} {
 				if status, body := n.call(user, "POST "+path+"/cold"); status != http.StatusForbidden {

@@ -41,7 +41,7 @@ func startCrowded(tb testing.TB, shape crowd.Shape) *crowded {
 		"listeners=PLAINTEXT://broker:9092", "firn.http.listener=broker:9644", "firn.data.dir=data",
 		"firn.log.dirs.reserve.bytes=0", "firn.object.store=s3://shared", "broker.session.timeout.ms=3600000",
 		"firn.backup.interval.ms=0",
-		"firn.tier.checkpoint.interval.ms=3600000", "firn.initial.version=0",
+		"firn.tier.checkpoint.interval.ms=3600000",
 	}})
 	c.must(err)
 	c.Node, err = Start(tb.Context(), cfg, Dependencies{

@@ -8,8 +8,6 @@ import (
 
 	"github.com/firnlog/firn/admin/metrics"
 	"github.com/firnlog/firn/broker/group"
-	"github.com/firnlog/firn/internal/feature"
-	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/node/base"
 	"github.com/firnlog/firn/tiering/checkpoint"
 )
@@ -17,10 +15,6 @@ import (
 // RestoreShareGroup writes a share group's partition states from a checkpoint, and waits until they are stored. n must
 // come from StartRestored, and acts as the group's coordinator.
 func RestoreShareGroup(ctx context.Context, n *Node, saved checkpoint.Group) error {
-	level := n.base.Meta.Image().FeatureLevel(command.Feature)
-	if err := command.NeedLevel("a share group", feature.ShareGroups, level); err != nil {
-		return err
-	}
 	stored := n.partitions.coordinators.Groups.ResetShareStates(saved.Name, saved.Shares)
 	select {
 	case <-stored.Done():

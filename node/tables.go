@@ -4,17 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"net/url"
 	"path"
 	"strings"
-	"sync"
 
 	"github.com/firnlog/firn/broker/api"
 	"github.com/firnlog/firn/cluster/tables"
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
-	"github.com/firnlog/firn/internal/storeurl"
 	"github.com/firnlog/firn/internal/vfs"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
@@ -40,47 +36,20 @@ func inheritsSSEC(cfg *config.Config) bool {
 	return err == nil && cfg.Export.Warehouse == "" && warehouse.Query().Get("sse") == "c"
 }
 
-// warehouseFile returns the file that holds the location of the broker's warehouse at its first export below
-// feature.TableLocations.
-func warehouseFile(b *base.Base) string { return path.Join(b.Config.DataDir, "export", "warehouse") }
-
-// firstWarehouse returns the location in warehouseFile, or "" if there is none.
+// firstWarehouse returns the location of the broker's warehouse at its first export, or "" if it is unknown. Only a
+// broker that exported before the metadata recorded table locations has this file.
 func firstWarehouse(b *base.Base) string {
-	text, _ := vfs.ReadFile(b.FS, warehouseFile(b)) // without it, receipts mention earlier tables in general terms
+	// Without it, receipts mention earlier tables in general terms.
+	text, _ := vfs.ReadFile(b.FS, path.Join(b.Config.DataDir, "export", "warehouse"))
 	if !strings.Contains(string(text), "://") {
 		return ""
 	}
 	return string(text)
 }
 
-// warnOfNewWarehouse logs a warning if the broker has exported tables to another warehouse before. The warning returns
-// after each restart until the operator deletes warehouseFile.
-func warnOfNewWarehouse(b *base.Base) {
-	current := "the catalog" // a catalog's tables cannot move: their exports fail if the warehouse differs
-	if warehouse, err := storeurl.Parse(warehouseOf(&b.Config)); err == nil && b.Config.Export.Catalog == "" {
-		current = warehouse.Location()
-	}
-	name := warehouseFile(b)
-	former, err := vfs.ReadFile(b.FS, name)
-	if errors.Is(err, fs.ErrNotExist) {
-		if err = vfs.MkdirAllDurable(b.FS, path.Dir(name)); err == nil {
-			err = vfs.WriteFileAtomic(b.FS, name, []byte(current))
-		}
-	} else if err == nil && string(former) != current {
-		b.Logger.Warn("warehouse has changed: tables that it lacks start again from the records that their topics still "+
-			"have, and the former tables get no updates or erasures", "former", string(former), "warehouse", current,
-			"advice", "restore the former firn.export.warehouse and firn.export.catalog, or delete "+name+
-				" to accept the change")
-	}
-	if err != nil {
-		b.Logger.Warn("failed to compare the warehouse with the former one", "err", err)
-	}
-}
-
 // newTables creates the manager that continuously exports topics to their tables.
 func newTables(b *base.Base, h *history, p *partitions, handlers *api.Handlers, deps Dependencies) *tables.Manager {
 	cfg, pins := &b.Config, newPins(b, h, p, deps)
-	checkWarehouse := sync.OnceFunc(func() { warnOfNewWarehouse(b) })
 	manager := tables.New(tables.Options{
 		Logger: b.Logger, NodeID: cfg.NodeID, Image: b.Meta.Image, Launch: deps.Exporter, Rand: newRand(), Heavy: b.Heavy,
 		InheritsSSEC: inheritsSSEC(cfg),
@@ -89,13 +58,7 @@ func newTables(b *base.Base, h *history, p *partitions, handlers *api.Handlers, 
 			Scratch: path.Join(cfg.DataDir, "export"), LeaveBytes: 2 * cfg.Log.ReserveBytes,
 			NamedRegistry: len(cfg.Messages.Registry.URLs) > 0, Jobs: cfg.Background.TableJobs,
 		},
-		Permit: func(ctx context.Context) error {
-			err := mayExport(ctx, b, h)
-			if err == nil && !b.Meta.Image().Supports(feature.TableLocations) {
-				checkWarehouse()
-			}
-			return err
-		},
+		Permit:  func(ctx context.Context) error { return mayExport(ctx, b, h) },
 		Kafka:   api.NewTableReader(handlers, p.questions, cfg.Quorum.BrokerListener).Send,
 		Pin:     pins.PinForTable,
 		Schemas: tableSchemas(b, p, deps.Network),

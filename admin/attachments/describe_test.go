@@ -10,7 +10,6 @@ import (
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/rpc"
-	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/attach"
 )
@@ -18,8 +17,7 @@ import (
 type unreachable struct{}
 
 func (unreachable) Image() *image.Image {
-	return image.Empty().WithFeatureLevel(command.Feature, command.Level6).
-		WithAttachment(&image.Attachment{Cluster: kafka.UUID{1}, CheckpointAt: 7000})
+	return image.Empty().WithAttachment(&image.Attachment{Cluster: kafka.UUID{1}, CheckpointAt: 7000})
 }
 
 func (unreachable) Ask(ctx context.Context, _ rpc.Kind, _ []byte) ([]byte, error) {

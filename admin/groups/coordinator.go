@@ -14,7 +14,6 @@ import (
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/broker/auth/acl"
 	"github.com/firnlog/firn/internal/access"
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/image"
 )
@@ -78,7 +77,7 @@ func describe(ctx context.Context, c *call.Caller, img *image.Image, name string
 	if errors.Is(err, kafka.GroupIDNotFound) {
 		err = g.describeStreams(ctx, c, img)
 	}
-	if errors.Is(err, kafka.GroupIDNotFound) && img.Supports(feature.ShareGroups) {
+	if errors.Is(err, kafka.GroupIDNotFound) {
 		err = g.describeShare(ctx, c)
 	}
 	if err == nil {

@@ -8,16 +8,11 @@ import (
 
 	"github.com/firnlog/firn/admin/call"
 	"github.com/firnlog/firn/admin/view"
-	"github.com/firnlog/firn/internal/feature"
-	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/streamsinfo"
 	"github.com/firnlog/firn/metastore/image"
 )
 
 func (g *described) describeStreams(ctx context.Context, c *call.Caller, img *image.Image) error {
-	if !img.Supports(feature.StreamsGroups) {
-		return kafka.GroupIDNotFound
-	}
 	response, err := call.Ask[*kmsg.StreamsGroupDescribeResponse](ctx, c, g.coordinator, 1, streamsinfo.NewRequest(g.name))
 	if err != nil {
 		return err

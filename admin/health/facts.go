@@ -15,10 +15,9 @@ type Facts struct {
 	Node   kafka.BrokerID // the node that collected the facts
 	Image  *image.Image
 	Quorum image.Quorum
-	// Reports holds the reports of the nodes that responded. Older lists the brokers whose release is too old to send a
-	// report. Silent maps each remaining unfenced broker to the error from requesting its report.
+	// Reports holds the reports of the nodes that responded. Silent maps each remaining unfenced broker to the error from
+	// requesting its report.
 	Reports []Report
-	Older   []kafka.BrokerID
 	Silent  map[kafka.BrokerID]string
 	// SilentController is the error from requesting the report of an active controller that is not a broker.
 	SilentController string

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/firnlog/firn/admin/view"
+	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
@@ -17,7 +18,7 @@ type brokers = []kafka.BrokerID
 
 // well is a cluster of three in which nothing is wrong. Topic orders has three partitions.
 func well() *Facts {
-	f := &Facts{Now: time.Unix(1e9, 0), Node: 1, Image: image.Empty().WithFeatureLevel(command.Feature, 1)}
+	f := &Facts{Now: time.Unix(1e9, 0), Node: 1, Image: image.Empty().WithFeatureLevel(command.Feature, feature.ElectionCeilings)}
 	f.Quorum.Leader = 1
 	for id := kafka.BrokerID(1); id <= 3; id++ {
 		f.broker(id, func(*image.Broker) {})
@@ -32,7 +33,7 @@ func well() *Facts {
 }
 
 func (f *Facts) broker(id kafka.BrokerID, change func(*image.Broker)) {
-	broker := &image.Broker{ID: id, Features: []image.FeatureRange{{Name: command.Feature, Max: 1}}}
+	broker := &image.Broker{ID: id, Features: []image.FeatureRange{{Name: command.Feature, Max: feature.ElectionCeilings}}}
 	change(broker)
 	f.Image = f.Image.WithBroker(broker)
 }
@@ -189,8 +190,8 @@ func TestWhatIsSaid(t *testing.T) {
 		{func(f *Facts) { f.deleted(time.Minute, false); f.Reports[0].Self.Sickness = image.FullDisk },
 			"warning nodes_disk_full, warning deleted_topic_on_disk", "1 deleted partition of topic orders"},
 		{func(f *Facts) { f.Reports[2].Bytes = 50 << 30 }, "notice load_uneven", "broker 3 has 50.0 GiB on disk"},
-		{func(f *Facts) { f.Reports, f.Older = f.Reports[:2], brokers{3} }, "notice releases_mixed", "an older release on node 3; v2 on nodes 1 and 2."},
-		{func(f *Facts) { f.Image = f.Image.WithFeatureLevel(command.Feature, 0) }, "notice feature_level", "--raise 1`"},
+		{func(f *Facts) { f.Reports[2].Release = "v1" }, "notice releases_mixed", "v1 on node 3; v2 on nodes 1 and 2."},
+		{func(f *Facts) { f.Image = f.Image.WithFeatureLevel(command.Feature, feature.Lowest) }, "notice feature_level", "--raise 12`"},
 	} {
 		facts := well()
 		c.change(facts)

@@ -10,16 +10,15 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// featureLevel reports a cluster whose brokers support a higher feature level than it uses, and names each safety fix
-// that is therefore disabled. A single-node cluster does not register its supported levels, so OwnLevel is used
-// instead, and only the fixes at feature.SingleNodeFixes or above are named.
+// featureLevel reports a cluster whose brokers support a higher feature level than it uses, and says what that level
+// protects. A single-node cluster does not register its supported levels, so OwnLevel is used instead.
 func (j *judge) featureLevel() {
 	level, highest := j.Image.FeatureLevel(command.Feature), int16(0)
 	for _, broker := range j.Image.Brokers {
 		highest = max(highest, knownLevel(broker))
 	}
 	alone := j.Image.Alone()
-	if alone && j.OwnLevel >= feature.SingleNodeFixes {
+	if alone {
 		highest = j.OwnLevel
 	}
 	if highest <= level {

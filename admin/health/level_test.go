@@ -4,21 +4,23 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 )
 
-func TestASingleNodeIsToldWhatLevel3Gives(t *testing.T) {
-	for own, told := range map[int16]bool{command.Level2: false, command.Level3: true} {
-		facts := &Facts{Node: 1, OwnLevel: own, Image: image.Empty().WithBroker(&image.Broker{ID: 1})}
+func TestASingleNodeIsToldWhatLevel12Protects(t *testing.T) {
+	for own, told := range map[int16]bool{feature.Lowest: false, feature.ElectionCeilings: true} {
+		img := image.Empty().WithFeatureLevel(command.Feature, feature.Lowest).WithBroker(&image.Broker{ID: 1})
+		facts := &Facts{Node: 1, OwnLevel: own, Image: img}
 		text := ""
 		for _, finding := range judged(facts).Findings {
 			if finding.Check == "feature_level" {
 				text = finding.What + finding.Advice
 			}
 		}
-		named := strings.Contains(text, "cannot be brought back") && strings.Contains(text, command.RaiseCommand(own))
-		if named != told || strings.Contains(text, "Upgrade broker") || strings.Contains(text, "followers") {
+		named := strings.Contains(text, "unclean election") && strings.Contains(text, command.RaiseCommand(own))
+		if named != told || strings.Contains(text, "Upgrade broker") {
 			t.Errorf("a node that supports level %d is told: %q", own, text)
 		}
 	}

@@ -55,7 +55,7 @@ func (j *judge) quorum() {
 		j.find("controller_silent", view.Warning, about([]kafka.BrokerID{leader.ID}),
 			fmt.Sprintf("Controller %d sent no report to node %d%s, so its disk and its work on the bucket are not checked.",
 				leader.ID, j.Node, because(j.SilentController)),
-			"Check the controller's log and disk. If it runs release 0.2, upgrade it.")
+			"Check the controller's log and disk.")
 	}
 	margin := "The quorum cannot tolerate the loss of another voter."
 	if spare -= len(voters)/2 + 1; spare > 0 {
@@ -150,17 +150,13 @@ func (j *judge) releases() {
 		release := sanitized(j.Reports[i].Release)
 		running[release] = append(running[release], j.Reports[i].Node)
 	}
-	advice := "Upgrade the remaining nodes, one at a time."
-	if len(j.Older) > 0 {
-		running["an older release"] = j.Older
-		advice += " Until then, disks, uploads and groups of " + ids("node", j.Older) + " are not checked."
-	}
 	if len(running) > 1 {
 		var texts []string
 		for _, release := range slices.Sorted(maps.Keys(running)) {
 			texts = append(texts, release+" on "+ids("node", running[release]))
 		}
-		j.find("releases_mixed", view.Notice, &subject{count: len(running), brokers: j.Older},
-			"The nodes run different releases: "+strings.Join(texts[:min(len(texts), maxListed)], "; ")+".", advice)
+		j.find("releases_mixed", view.Notice, &subject{count: len(running)},
+			"The nodes run different releases: "+strings.Join(texts[:min(len(texts), maxListed)], "; ")+".",
+			"Upgrade the remaining nodes, one at a time.")
 	}
 }

@@ -11,7 +11,7 @@ func TestAnUncleanElectionIsAdvisedOnlyAfterASearchOfAllDisks(t *testing.T) {
 	for want, change := range map[string]func(*Facts){
 		"--unclean` elects another replica": func(*Facts) {},
 		"Start or repair broker 3,":         func(f *Facts) { f.Reports = f.Reports[:2] },
-		"Start or repair broker 2,":         func(f *Facts) { f.Reports[1].Search = nil }, // an older release
+		"Start or repair broker 2,":         func(f *Facts) { f.Reports[1].Search = nil }, // its disk is too slow to search
 		"Start or repair broker 1,":         func(f *Facts) { f.Reports[0].Disks[0].Failed = true },
 		"broker 2 and are not served (/d/a-0)": func(f *Facts) {
 			f.Reports[1].Search.Found = []Trouble{{Name: "a", Count: 1, Reason: "/d/a-0"}}

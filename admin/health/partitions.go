@@ -208,7 +208,7 @@ func (j *judge) load() {
 	for i := range j.Reports {
 		bytes[j.Reports[i].Node] = j.Reports[i].Bytes
 	}
-	if len(j.Silent)+len(j.Older) > 0 {
+	if len(j.Silent) > 0 {
 		clear(bytes)
 	}
 	for _, measure := range []struct {

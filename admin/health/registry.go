@@ -2,9 +2,7 @@ package health
 
 import (
 	"github.com/firnlog/firn/admin/view"
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/human"
-	"github.com/firnlog/firn/metastore/command"
 )
 
 // Registry is the state of a node's schema registry listener.
@@ -25,10 +23,5 @@ func (j *judge) registry() {
 			"The schema registry ignores "+human.Count(first.Registry.Skipped, "record")+" of _schemas: it reads neither "+
 				"invalid records nor unknown key types.",
 			"Inspect them with `firn consume _schemas`.")
-	}
-	if !j.Image.Supports(feature.SchemaRegistry) {
-		s, _ := j.nodesWith(func(r *Report) bool { return r.Registry != nil })
-		j.find("registry_read_only", view.Notice, s, "The schema registry rejects writes below feature level 5.",
-			"Upgrade all nodes, then run `"+command.RaiseCommand(feature.SchemaRegistry)+"`.")
 	}
 }

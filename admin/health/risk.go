@@ -6,12 +6,10 @@ import (
 	"time"
 
 	"github.com/firnlog/firn/admin/view"
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/human"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/internal/verdict"
-	"github.com/firnlog/firn/metastore/command"
 )
 
 // Risk describes the records of the whole cluster that a restore from the bucket would lose.
@@ -25,8 +23,8 @@ type Risk struct {
 	Unchecked, Untiered, Uncovered int
 	// Leaders holds the losses that the partition leaders report, and the partitions that could not be checked.
 	Leaders verdict.Facts
-	// ControllerUnchecked is true if the controller has not reported, and Older if some node's release cannot report.
-	ControllerUnchecked, Older bool
+	// ControllerUnchecked is true if the controller has not reported.
+	ControllerUnchecked bool
 	// BackupNotTaken is true if the backup is on for some node, but off for the controller, which takes restore points.
 	BackupNotTaken bool
 
@@ -40,7 +38,6 @@ type Risk struct {
 type BackupSetup struct {
 	HasStore bool // firn.object.store is set
 	Uploads  bool // it is set, tiered storage is enabled, and the store is not that of an attached cluster
-	Wanted   bool // firn.backup.interval.ms is above 0
 	// Undecided is true if the backup is off despite Uploads, and firn.backup.interval.ms is not set.
 	Undecided bool
 	Locked    bool             // the backup is off by default because the bucket locks new objects
@@ -121,14 +118,7 @@ func (j *judge) backup() {
 	if r == nil {
 		return
 	}
-	switch level := j.Image.FeatureLevel(command.Feature); {
-	case level < feature.Backup && r.Setup.Wanted:
-		j.find("backup_needs_level", view.Notice, one,
-			fmt.Sprintf("`%s` is set, but the continuous backup is off: it requires feature level %d, and the cluster is "+
-				"at level %d.", settings.BackupIntervalMs, feature.Backup, level),
-			"When you no longer need to downgrade to an older release, raise it: `"+
-				command.RaiseCommand(feature.Backup)+"`.")
-	case level >= feature.Backup && r.Interval == 0 && r.Setup.Undecided:
+	if r.Interval == 0 && r.Setup.Undecided {
 		j.backupOff(r.Setup)
 	}
 	j.untieredTopics(r.Setup)
@@ -164,8 +154,6 @@ func (j *judge) backupOff(setup BackupSetup) {
 	case setup.Locked:
 		text += " It was not enabled by default, because the bucket locks new objects (Object Lock): a second copy of " +
 			"all records would be billed until its retention ends."
-	case !j.Image.Supports(feature.BackupByDefault):
-		text += fmt.Sprintf(" It is enabled by default from feature level %d.", feature.BackupByDefault)
 	case len(setup.Waiting) > 0:
 		text += " It is enabled by default " + setup.waitsFor() + "."
 	}

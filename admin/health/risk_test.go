@@ -81,7 +81,6 @@ func TestAnyStateButWholeIsOneWarning(t *testing.T) {
 		{verdict.Unknown, "restore_at_risk", unchecked},
 		{verdict.Unknown, "restore_at_risk", func(f *Facts) { f.Risk.ControllerUnchecked = true }},
 		{verdict.Unknown, "logs_offline", func(f *Facts) { unchecked(f); f.Reports[0].Offline = late }},
-		{verdict.Unknown, "", func(f *Facts) { unchecked(f); f.Risk.Older = true }},
 		{verdict.Damaged, "restore_at_risk", func(f *Facts) { f.Risk.Rounds = &Rounds{Damaged: true} }},
 		{verdict.Damaged, "objects_damaged", func(f *Facts) { f.Reports[0].Verified.Bad = late }},
 		{verdict.Damaged, "records_corrupt", func(f *Facts) { f.Reports[0].Corrupt = late }},

@@ -1,11 +1,9 @@
 package health
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/firnlog/firn/admin/view"
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/human"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/image"
@@ -85,12 +83,8 @@ func (j *judge) ledBy(nodes ...kafka.BrokerID) (led int) {
 // partitions. The finding is critical if they do.
 func (j *judge) unhealthyEffect(nodes []kafka.BrokerID) (severity, effect string) {
 	led := j.ledBy(nodes...)
-	switch {
-	case led == 0:
+	if led == 0 {
 		return view.Warning, "{It leads|They lead} no partitions in the meantime."
-	case !j.Image.Supports(feature.BrokerStatus):
-		return view.Critical, fmt.Sprintf("{It still leads|They still lead} %s: below feature level %d, leadership moves "+
-			"only when the broker is stopped.", human.Count(led, "partition"), feature.BrokerStatus)
 	}
 	return view.Critical, "{It still leads|They still lead} " + human.Count(led, "partition") +
 		" without a healthy in-sync replica."

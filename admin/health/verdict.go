@@ -76,8 +76,7 @@ func explains(finding *view.HealthFinding, reason *view.RiskReason) bool {
 }
 
 // unexplainedRisk reports the reasons of the verdict that no other finding covers, so that any state but whole is at
-// least a warning. The exception is a node whose release cannot report: a rolling upgrade waits for a healthy cluster.
-// It must be the last check.
+// least a warning. It must be the last check.
 func (j *judge) unexplainedRisk() {
 	if j.risk == nil {
 		return
@@ -85,8 +84,7 @@ func (j *judge) unexplainedRisk() {
 	s := &subject{}
 	var texts []string
 	for _, reason := range j.risk.Reasons {
-		if j.Risk.Older && reason.State == verdict.Unknown ||
-			slices.ContainsFunc(j.findings, func(f view.HealthFinding) bool { return explains(&f, &reason) }) {
+		if slices.ContainsFunc(j.findings, func(f view.HealthFinding) bool { return explains(&f, &reason) }) {
 			continue
 		}
 		s.count, texts = 1, append(texts, reason.Text)

@@ -8,7 +8,6 @@ import (
 	"slices"
 
 	"github.com/firnlog/firn/admin/survey"
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/rpc"
 	"github.com/firnlog/firn/internal/settings"
@@ -199,15 +198,12 @@ func (r *Records) Drop(ctx context.Context, topic *image.Topic) ([]Range, error)
 }
 
 // newest catches up with the metadata and returns the latest image and version of the topic, so that recent changes
-// such as a new retention.ms apply. It fails if the topic was deleted or the feature level does not support undo.
+// such as a new retention.ms apply. It fails if the topic was deleted.
 func (r *Records) newest(ctx context.Context, topic *image.Topic) (*image.Image, *image.Topic, error) {
 	if err := r.Metadata.CatchUp(ctx); err != nil {
 		return nil, nil, fmt.Errorf("read the latest metadata: %w", err)
 	}
 	img := r.Metadata.Image()
-	if err := command.NeedLevel("undo", feature.Undo, img.FeatureLevel(command.Feature)); err != nil {
-		return nil, nil, err
-	}
 	latest, found := img.TopicByID(topic.ID)
 	if !found {
 		return nil, nil, fmt.Errorf("topic %s was deleted: %w", topic.Name, kafka.UnknownTopicID)

@@ -11,11 +11,9 @@ import (
 	"github.com/firnlog/firn/admin/call"
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/broker/replica"
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/rpc"
 	"github.com/firnlog/firn/internal/settings"
-	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 )
 
@@ -46,7 +44,7 @@ func (d *Drop) Routes() []call.Route {
 	return []call.Route{{
 		Pattern: "POST " + view.PathTier + "/{topic}/drop", Permission: call.AlterCluster, Handler: call.UntimedJSON(d.drop),
 		Description: "Deletes the records for which the disabling of tiered storage waits, and returns them as a " +
-			"[TierDrop]. With `dry_run=true` it only lists them. Requires feature level 9.",
+			"[TierDrop]. With `dry_run=true` it only lists them.",
 	}}
 }
 
@@ -87,9 +85,7 @@ func (d *Drop) disabledTopic(r *http.Request) (*image.Topic, error) {
 		return nil, call.Reject(http.StatusConflict, "tiered storage is enabled for topic %s: only a topic with "+
 			"remote.storage.enable=false can give up its remote records", topic.Name)
 	}
-	err = cmp.Or(img.Check(topic.TopicInfo(), image.RemoveRecords),
-		command.NeedLevel("giving up remote records", feature.DropRemoteRecords, img.FeatureLevel(command.Feature)))
-	if err != nil {
+	if err := img.Check(topic.TopicInfo(), image.RemoveRecords); err != nil {
 		return nil, call.Reject(http.StatusConflict, "%w", err)
 	}
 	return topic, nil

@@ -21,8 +21,7 @@ const garbageVersion = 1
 
 const (
 	collectNow = 1
-	// Collect expired records and deleted topics without waiting for a checkpoint; a controller of release 0.5 only
-	// returns the status.
+	// Collect expired records and deleted topics without waiting for a checkpoint.
 	collectWithoutCheckpoint = 2
 )
 

@@ -12,11 +12,9 @@ import (
 
 	"github.com/firnlog/firn/admin/call"
 	"github.com/firnlog/firn/admin/view"
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/rpc"
 	"github.com/firnlog/firn/internal/settings"
-	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/repack"
 )
@@ -57,7 +55,7 @@ func (p *Pack) Routes() []call.Route {
 		{
 			Pattern: "POST " + path, Permission: call.AlterCluster, Handler: call.UntimedJSON(p.start),
 			Description: "Starts [Packing] a topic's plain objects. `rate` limits the bytes that each broker reads per " +
-				"second. Requires feature level 3. Fails with 409 while another topic is being packed.",
+				"second. Fails with 409 while another topic is being packed.",
 		},
 		{
 			Pattern: "DELETE " + path, Permission: call.AlterCluster, Handler: call.UntimedJSON(p.stop),
@@ -90,19 +88,10 @@ func (p *Pack) topic(r *http.Request) (*image.Topic, error) {
 	return topic, err
 }
 
-// packable returns the request's topic if the feature level allows packing. At lower levels, some brokers may not
-// support packRPC.
-func (p *Pack) packable(r *http.Request) (*image.Topic, error) {
-	if err := command.NeedLevel("packing", feature.Packing, p.Image().FeatureLevel(command.Feature)); err != nil {
-		return nil, call.Reject(http.StatusConflict, "%w", err)
-	}
-	return p.topic(r)
-}
-
-// startable is like packable, but also checks that the topic's settings allow packing and that none of its brokers is
+// startable is like topic, but also checks that the topic's settings allow packing and that none of its brokers is
 // packing another topic.
 func (p *Pack) startable(r *http.Request) (*image.Topic, error) {
-	topic, err := p.packable(r)
+	topic, err := p.topic(r)
 	if err != nil {
 		return nil, err
 	}
@@ -138,7 +127,7 @@ func (p *Pack) estimate(r *http.Request, _ *call.Caller) (view.PackEstimate, err
 }
 
 func (p *Pack) status(r *http.Request, _ *call.Caller) (view.Packing, error) {
-	topic, err := p.packable(r)
+	topic, err := p.topic(r)
 	if err != nil {
 		return view.Packing{}, err
 	}
@@ -146,7 +135,7 @@ func (p *Pack) status(r *http.Request, _ *call.Caller) (view.Packing, error) {
 }
 
 func (p *Pack) stop(r *http.Request, c *call.Caller) (view.Packing, error) {
-	topic, err := p.packable(r)
+	topic, err := p.topic(r)
 	if err != nil {
 		return view.Packing{}, err
 	}

@@ -20,12 +20,12 @@ const (
 	maxUserPins = command.MaxPins / 4
 	// reservedPins is the number of pins, out of command.MaxPins, that only users with Alter on the cluster may create.
 	reservedPins = command.MaxPins / 8
-	// ownedMark is the prefix of the id of every pin that has an owner. Older releases create pins with fully random ids.
+	// ownedMark is the prefix of the id of every pin that has an owner. A pin with a fully random id has none.
 	ownedMark = "own"
 )
 
 // ownerPrefix returns the id prefix of the pins that principal owns. The remaining 56 bits of an id are random.
-// Encoding the owner in the id preserves it on nodes of older releases, which store no owner for a pin.
+// The owner is encoded in the id, because a stored pin has no field for it.
 func ownerPrefix(principal string) []byte {
 	digest := sha256.Sum256([]byte(principal))
 	return append([]byte(ownedMark), digest[:6]...)

@@ -45,10 +45,8 @@ func (p *Pins) Routes() []call.Route {
 		{
 			Pattern: "POST " + view.PathPins, Permission: call.ReadPinned, Handler: call.UntimedJSON(p.pin),
 			Needs: "Read on the topic",
-			Description: "Takes a [PinRequest] and returns a [Pin]. `formats` lists the optional formats that the client " +
-				"reads, separated by commas: `packed` for packed objects, `attached` for attached topics, " +
-				"and `hidden` if it skips the hidden records below " +
-				"`start`. Fails with 409 if the ranges need another, or at the [limits](#pin-limits).",
+			Description: "Takes a [PinRequest] and returns a [Pin]. The objects may be packed, and may have hidden records " +
+				"below `start`, which the client must skip. `formats` is ignored. Fails with 409 at the [limits](#pin-limits).",
 		},
 		{
 			Pattern: "POST " + one, Permission: call.ReadPinned, Handler: call.UntimedJSON(p.extendPin),
@@ -91,7 +89,6 @@ type pinSpec struct {
 	topic  *image.Topic
 	ranges []command.PartitionRange
 	lease  time.Duration
-	reads  formats
 	// forTable includes the hidden records that are kept for the topic's managed table.
 	forTable bool
 }
@@ -120,10 +117,7 @@ func (p *Pins) pinRequest(r *http.Request, c *call.Caller) (spec pinSpec, err er
 		return spec, call.Reject(http.StatusConflict,
 			"topic %s does not use tiered storage: set remote.storage.enable=true", topic.Name)
 	}
-	spec.topic, spec.reads = topic, formatsOf(r)
-	if err := spec.reads.need(view.FormatAttached); err != nil && topic.Attached() {
-		return spec, err
-	}
+	spec.topic = topic
 	spec.ranges, err = pinRanges(topic, request.Partitions)
 	return spec, err
 }

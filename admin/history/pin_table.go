@@ -9,7 +9,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 )
@@ -42,7 +41,7 @@ func (p *Pins) PinForTable(ctx context.Context, topicID kafka.TopicID, from map[
 	if !found || !isTiered(topic) {
 		return nil, nil
 	}
-	spec := pinSpec{topic: topic, lease: tableLease, reads: formats{view.FormatPacked, view.FormatHidden}, forTable: true}
+	spec := pinSpec{topic: topic, lease: tableLease, forTable: true}
 	for i, partition := range topic.Partitions {
 		if first, wanted := from[int32(i)]; wanted && partition.Tier != nil && first < partition.Tier.End {
 			spec.ranges = append(spec.ranges, command.PartitionRange{Partition: int32(i), From: first, To: math.MaxInt64})

@@ -99,8 +99,8 @@ func wholeTopic(topic *image.Topic) []command.PartitionRange {
 	return ranges
 }
 
-// partition returns a partition's log offsets and the manifest items that overlap the wanted range. It fails if the
-// items need a format that is not in spec.reads. A partition that is not tiered yet has no items.
+// partition returns a partition's log offsets and the manifest items that overlap the wanted range. A partition that
+// is not tiered yet has no items.
 func (p *Pins) partition(topic *image.Topic, wanted command.PartitionRange, spec pinSpec) (view.PinPartition, error) {
 	tier, items, err := p.Metadata.Items(kafka.TopicIDPartition{ID: topic.ID, Partition: wanted.Partition})
 	if err != nil {
@@ -129,9 +129,6 @@ func (p *Pins) partition(topic *image.Topic, wanted command.PartitionRange, spec
 		if summary := item.Summary(); summary.EndOffset > shown.Start && summary.BaseOffset < shown.End {
 			within = append(within, item)
 		}
-	}
-	if err := spec.reads.check(tier, within); err != nil {
-		return view.PinPartition{}, err
 	}
 	shown.Items = command.AppendItems(nil, within)
 	return shown, nil

@@ -1,16 +1,14 @@
 package history
 
 import (
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 )
 
 // plainBytes returns the size of a partition's remote batches before packing. It does not access the bucket.
-// Below feature level 3, where nothing is packed, it returns 0.
 func (t *Tier) plainBytes(tp kafka.TopicIDPartition, tier *image.TierState) int64 {
-	if tier.Segments == 0 || !t.Image().Supports(feature.Packing) {
+	if tier.Segments == 0 {
 		return 0
 	}
 	overview, err := t.Manifests.Overview(tp)

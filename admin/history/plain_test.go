@@ -33,15 +33,12 @@ func (m *countedMetadata) Items(kafka.TopicIDPartition) (*image.TierState, []com
 	return &image.TierState{End: 10, Segments: 1, Bytes: 100}, []command.Item{entry}, nil
 }
 
-func TestPlainBytesAreScannedOnceAndNotBelowLevel3(t *testing.T) {
-	state := &image.TierState{End: 10, Segments: 1, Bytes: 100}
-	for level, want := range map[int16]struct{ plain, scans int64 }{command.Level2: {0, 0}, command.Level3: {700, 1}} {
-		img, source := image.Empty().WithFeatureLevel(command.Feature, level), &countedMetadata{}
-		tier := &Tier{Image: func() *image.Image { return img }, Manifests: manifest.New(manifest.Options{Source: source})}
-		tp := kafka.TopicIDPartition{ID: kafka.UUID{1}}
-		tier.plainBytes(tp, state)
-		if got := tier.plainBytes(tp, state); got != want.plain || source.scans != want.scans {
-			t.Errorf("level %d: %d plain bytes after %d scans", level, got, source.scans)
-		}
+func TestPlainBytesAreScannedOnce(t *testing.T) {
+	state, source := &image.TierState{End: 10, Segments: 1, Bytes: 100}, &countedMetadata{}
+	tier := &Tier{Manifests: manifest.New(manifest.Options{Source: source})}
+	tp := kafka.TopicIDPartition{ID: kafka.UUID{1}}
+	tier.plainBytes(tp, state)
+	if got := tier.plainBytes(tp, state); got != 700 || source.scans != 1 {
+		t.Errorf("%d plain bytes after %d scans", got, source.scans)
 	}
 }

@@ -90,8 +90,6 @@ func (h *Health) gather(ctx context.Context) *health.Facts {
 		switch err := result.Err; {
 		case err == nil:
 			facts.Reports = append(facts.Reports, result.Response)
-		case errors.Is(err, rpc.ErrUnsupported):
-			facts.Older = append(facts.Older, answer.Broker)
 		case !isBroker && answer.Broker == facts.Quorum.Leader:
 			facts.SilentController = err.Error()
 		case !alive || errors.Is(err, rpc.ErrFenced):

@@ -3,7 +3,6 @@ package overview
 import (
 	"cmp"
 	"context"
-	"errors"
 	"net/http"
 	"slices"
 	"strconv"
@@ -47,9 +46,7 @@ func (s Scrub) handle(r *http.Request, caller *call.Caller) (shown view.Scrub, e
 			Broker: int32(result.Broker), RequestedAt: status.RequestedAt, Running: status.Running, Bytes: status.Bytes,
 			CheckedBytes: status.CheckedBytes, Failed: status.Failed, Findings: []view.ScrubFinding{},
 		}
-		if errors.Is(result.Err, rpc.ErrUnsupported) {
-			one.Error = "it runs an older release"
-		} else if result.Err != nil {
+		if result.Err != nil {
 			one.Error = result.Err.Error()
 		}
 		for _, found := range status.Findings {

@@ -14,7 +14,7 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// The Kafka API versions that this package sends. Every release of firn supports them.
+// The Kafka API versions that this package sends.
 const (
 	listOffsetsVersion = 7
 	fetchVersion       = 13 // identifies topics by id

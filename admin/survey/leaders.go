@@ -2,7 +2,6 @@ package survey
 
 import (
 	"context"
-	"errors"
 	"log/slog"
 	"sync"
 	"time"
@@ -23,10 +22,8 @@ const (
 	// scrapeTimeout is how long a metrics scrape waits for an unresponsive broker. It is short, so that the remaining
 	// metrics still arrive when a broker is down.
 	scrapeTimeout = time.Second
-	// The versions of the ListOffsets and DescribeLogDirs requests. Every release that supports multiple brokers accepts
-	// them.
+	// offsetsVersion is the version of the ListOffsets request.
 	offsetsVersion = 9
-	logDirsVersion = 1
 )
 
 // Peers sends Kafka requests to other brokers. peers.Client implements it.
@@ -50,7 +47,7 @@ type LogStates = map[kafka.TopicPartition]replica.LogState
 
 // Logs returns the log states of the partitions that other brokers lead. It omits those whose leader does not respond.
 func (l *Leaders) Logs(ctx context.Context, partitions []kafka.TopicPartition) LogStates {
-	return l.askAll(ctx, partitions, true)
+	return l.askAll(ctx, partitions, l.askLogs)
 }
 
 // Bounds implements metrics.Leaders.
@@ -58,7 +55,7 @@ func (l *Leaders) Bounds(partitions []kafka.TopicPartition) map[kafka.TopicParti
 	ctx, cancel := context.WithTimeout(context.Background(), scrapeTimeout)
 	defer cancel()
 	bounds := map[kafka.TopicPartition]metrics.Bounds{}
-	for tp, log := range l.askAll(ctx, partitions, false) {
+	for tp, log := range l.askAll(ctx, partitions, l.askBounds) {
 		if log.LogStartOffset >= 0 && log.HighWatermark >= 0 {
 			bounds[tp] = metrics.Bounds{Start: log.LogStartOffset, HighWatermark: log.HighWatermark}
 		}
@@ -72,8 +69,10 @@ func (l *Leaders) Elsewhere(tp kafka.TopicPartition) bool {
 	return found && int(tp.Partition) < len(topic.Partitions) && topic.Partitions[tp.Partition].Leader != l.NodeID
 }
 
-// askAll queries the leaders concurrently. Without detail, it requests only log start offsets and high watermarks.
-func (l *Leaders) askAll(ctx context.Context, partitions []kafka.TopicPartition, detail bool) LogStates {
+// askAll calls ask concurrently for each other broker that leads some of the partitions.
+func (l *Leaders) askAll(ctx context.Context, partitions []kafka.TopicPartition,
+	ask func(context.Context, kafka.BrokerID, []kafka.TopicPartition) (LogStates, error),
+) LogStates {
 	led := map[kafka.BrokerID][]kafka.TopicPartition{}
 	img := l.Image()
 	for _, tp := range partitions {
@@ -97,7 +96,7 @@ func (l *Leaders) askAll(ctx context.Context, partitions []kafka.TopicPartition,
 	)
 	for leader, partitions := range led {
 		asking.Go(func() {
-			logs, err := l.ask(ctx, leader, partitions, detail)
+			logs, err := ask(ctx, leader, partitions)
 			if err != nil {
 				l.Logger.Warn("failed to get log offsets and sizes from leader", "broker", leader, "err", err)
 				return
@@ -113,53 +112,37 @@ func (l *Leaders) askAll(ctx context.Context, partitions []kafka.TopicPartition,
 	return all
 }
 
-// ask gets the log states of partitions from one leader. With detail it uses leaderLogsRPC. Without detail, or if the
-// leader's release lacks that RPC, it uses Kafka requests, which leave some fields unknown.
-func (l *Leaders) ask(ctx context.Context, leader kafka.BrokerID, partitions []kafka.TopicPartition, detail bool) (
+// askBounds gets only the log start offsets and high watermarks from one leader. It uses ListOffsets, which does not
+// return a new leader's high watermark while that may be too low.
+func (l *Leaders) askBounds(ctx context.Context, leader kafka.BrokerID, partitions []kafka.TopicPartition) (
 	LogStates, error,
 ) {
-	if detail {
-		if logs, err := l.askLogs(ctx, leader, partitions); !errors.Is(err, rpc.ErrUnsupported) {
-			return logs, err
-		}
-	}
 	logs := LogStates{}
 	for _, tp := range partitions {
 		logs[tp] = replica.UnknownLogState()
 	}
-	type state = replica.LogState
-	for _, question := range []struct {
-		timestamp int64
-		isolation replica.Isolation
-		field     func(*state) *int64
-	}{
-		{replica.TimestampEarliest, replica.ReadUncommitted, func(s *state) *int64 { return &s.LogStartOffset }},
-		{replica.TimestampEarliestLocal, replica.ReadUncommitted, func(s *state) *int64 { return &s.LocalLogStartOffset }},
-		{replica.TimestampLatest, replica.ReadUncommitted, func(s *state) *int64 { return &s.HighWatermark }},
-		{replica.TimestampLatest, replica.ReadCommitted, func(s *state) *int64 { return &s.LastStableOffset }},
-	} {
-		if !detail && (question.timestamp == replica.TimestampEarliestLocal || question.isolation == replica.ReadCommitted) {
-			continue
-		}
-		request := offsetsRequest(partitions, question.timestamp, question.isolation)
-		response, err := l.Peers.Send(ctx, leader, request)
+	for _, timestamp := range []int64{replica.TimestampEarliest, replica.TimestampLatest} {
+		response, err := l.Peers.Send(ctx, leader, offsetsRequest(partitions, timestamp))
 		if err != nil {
 			return nil, err
 		}
 		for _, topic := range response.(*kmsg.ListOffsetsResponse).Topics {
 			for _, answer := range topic.Partitions {
 				tp := kafka.TopicPartition{Topic: topic.Topic, Partition: answer.Partition}
-				if log, asked := logs[tp]; asked && answer.ErrorCode == 0 {
-					*question.field(&log) = answer.Offset
-					logs[tp] = log
+				log, asked := logs[tp]
+				if !asked || answer.ErrorCode != 0 {
+					continue
 				}
+				if timestamp == replica.TimestampEarliest {
+					log.LogStartOffset = answer.Offset
+				} else {
+					log.HighWatermark = answer.Offset
+				}
+				logs[tp] = log
 			}
 		}
 	}
-	if !detail {
-		return logs, nil
-	}
-	return logs, l.sizes(ctx, leader, partitions, logs)
+	return logs, nil
 }
 
 // leaderLogsRPC takes partition numbers by topic, and returns the log state of each of these partitions that the broker
@@ -214,11 +197,9 @@ func (l *Leaders) ledLogs(_ context.Context, request map[string][]int32) (map[st
 	return response, nil
 }
 
-func offsetsRequest(partitions []kafka.TopicPartition, timestamp int64, isolation replica.Isolation,
-) *kmsg.ListOffsetsRequest {
+func offsetsRequest(partitions []kafka.TopicPartition, timestamp int64) *kmsg.ListOffsetsRequest {
 	request := kmsg.NewPtrListOffsetsRequest()
 	request.SetVersion(offsetsVersion)
-	request.IsolationLevel = int8(isolation)
 	for topic, numbers := range kafka.ByTopic(partitions) {
 		asked := kmsg.NewListOffsetsRequestTopic()
 		asked.Topic = topic
@@ -230,31 +211,4 @@ func offsetsRequest(partitions []kafka.TopicPartition, timestamp int64, isolatio
 		request.Topics = append(request.Topics, asked)
 	}
 	return request
-}
-
-// sizes sets Bytes for each entry in logs, from a DescribeLogDirs request to the leader.
-func (l *Leaders) sizes(ctx context.Context, leader kafka.BrokerID, partitions []kafka.TopicPartition,
-	logs LogStates,
-) error {
-	request := kmsg.NewPtrDescribeLogDirsRequest()
-	request.SetVersion(logDirsVersion)
-	for topic, numbers := range kafka.ByTopic(partitions) {
-		request.Topics = append(request.Topics, kmsg.DescribeLogDirsRequestTopic{Topic: topic, Partitions: numbers})
-	}
-	response, err := l.Peers.Send(ctx, leader, request)
-	if err != nil {
-		return err
-	}
-	for _, dir := range response.(*kmsg.DescribeLogDirsResponse).Dirs {
-		for _, topic := range dir.Topics {
-			for _, answer := range topic.Partitions {
-				tp := kafka.TopicPartition{Topic: topic.Topic, Partition: answer.Partition}
-				if log, asked := logs[tp]; asked {
-					log.Bytes = answer.Size
-					logs[tp] = log
-				}
-			}
-		}
-	}
-	return nil
 }

@@ -30,7 +30,7 @@ const (
 // HealthRPC returns a node's health report.
 const HealthRPC = rpc.Method[HealthRequest, health.Report](rpc.Health)
 
-// HealthRequest is the request of HealthRPC. Releases up to 0.6 ignore it.
+// HealthRequest is the request of HealthRPC.
 type HealthRequest struct {
 	// SkipPing omits the request that tests whether the object store responds.
 	SkipPing bool `json:",omitempty"`

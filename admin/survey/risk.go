@@ -2,7 +2,6 @@ package survey
 
 import (
 	"context"
-	"errors"
 	"sync"
 	"time"
 
@@ -20,7 +19,7 @@ const riskRPC = rpc.Method[kafka.TopicID, riskResponse](rpc.SurveyRisk)
 
 type riskResponse struct {
 	Partitions []backup.Risk
-	Interval   time.Duration // the node's time between backups; 0 if the backup is off, and from releases up to 0.6
+	Interval   time.Duration // the node's time between backups; 0 if the backup is off
 	// Rounds is the state of the continuous backup, and Point its newest restore point. Only the controller, which takes
 	// the restore points, sets them.
 	Rounds *health.Rounds
@@ -101,7 +100,6 @@ func (r *Risks) Losses(ctx context.Context, only kafka.TopicID) *Risk {
 	for _, raw := range r.Nodes.CallAll(ctx, rpc.SurveyRisk, riskRPC.Encode(only)) {
 		result := riskRPC.Decode(raw)
 		if result.Err != nil {
-			risk.Older = risk.Older || errors.Is(result.Err, rpc.ErrUnsupported)
 			continue
 		}
 		backupOn = backupOn || result.Response.Interval > 0

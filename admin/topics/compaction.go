@@ -35,7 +35,7 @@ func (c Compaction) Routes() []call.Route {
 		{
 			Pattern: "POST " + path, Permission: call.AlterCluster, Handler: call.UntimedJSON(c.handle),
 			Description: "Requests a compaction pass over all partitions, or those given by `partition`, and returns a " +
-				"[TopicCompaction]. Fails with 503 if a leader is missing, does not respond or runs an older release.",
+				"[TopicCompaction]. Fails with 503 if a leader is missing or does not respond.",
 		},
 	}
 }
@@ -162,12 +162,8 @@ func onBroker(broker kafka.BrokerID, reason string) string {
 func (a replicaResponses) ofLeader(topic *image.Topic, partition int32) replicaCompaction {
 	leader := topic.Partitions[partition].Leader
 	told := a[leader][partition]
-	switch {
-	case leader == kafka.NoBroker:
+	if leader == kafka.NoBroker {
 		told.silence = errors.New("it has no leader; run `firn cluster health` to see why")
-	case errors.Is(told.silence, rpc.ErrUnsupported):
-		told.silence = fmt.Errorf("its leader, broker %d, runs an older release; query that broker directly, with --http "+
-			"HOST:PORT and -p", leader)
 	}
 	return told
 }

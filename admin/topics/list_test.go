@@ -18,13 +18,13 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// olderBrokers know no question, and count those that they get.
-type olderBrokers struct {
+// failingBrokers fail every RPC, and count those that they get.
+type failingBrokers struct {
 	rpc.Brokers
 	asked int
 }
 
-func (o *olderBrokers) CallEach(_ context.Context, _ byte, questions map[kafka.BrokerID][]byte) (answers []rpc.Result[[]byte]) {
+func (o *failingBrokers) CallEach(_ context.Context, _ byte, questions map[kafka.BrokerID][]byte) (answers []rpc.Result[[]byte]) {
 	for broker := range questions {
 		o.asked++
 		answers = append(answers, rpc.Result[[]byte]{Broker: broker, Err: rpc.ErrUnsupported})
@@ -40,7 +40,7 @@ func TestTenThousandTopicsComeInPages(t *testing.T) {
 			Partitions: []*image.Partition{{Leader: 1, Tier: &image.TierState{Bytes: int64(i % 5000)}}},
 		})
 	}
-	brokers := &olderBrokers{}
+	brokers := &failingBrokers{}
 	api := &API{
 		Cluster: survey.Cluster{Image: func() *image.Image { return img }, Brokers: brokers},
 		Layers:  func(*image.Image) settings.BrokerLayers { return settings.BrokerLayers{} },

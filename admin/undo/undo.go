@@ -12,7 +12,6 @@ import (
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/broker/auth/acl"
 	"github.com/firnlog/firn/internal/access"
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
@@ -25,8 +24,7 @@ type API struct {
 	// SavedOffsets returns the groups' committed offsets that were saved when the topic was deleted.
 	SavedOffsets func(topic kafka.TopicID) ([]command.SavedGroup, error)
 	// Ceilings returns, for each partition of a deleted topic, the lowest offset that a new record may get after the undo.
-	// It returns nil if no partition can have lost records, or if the feature level is too low. See
-	// command.UndoDeletion.Ceilings.
+	// It returns nil if no partition can have lost records. See command.UndoDeletion.Ceilings.
 	Ceilings func(context.Context, *image.Image, *image.DeletedTopic, []command.SavedGroup) []int64
 	// Place assigns the replicas of new partitions.
 	Place func(img *image.Image, first, partitions int32, replicationFactor int16) ([]command.NewPartition, error)
@@ -57,19 +55,9 @@ func (a *API) Routes() []call.Route {
 	}
 }
 
-func checkLevel(img *image.Image) error {
-	if err := command.NeedLevel("undo", feature.Undo, img.FeatureLevel(command.Feature)); err != nil {
-		return call.Reject(http.StatusConflict, "%s", strings.TrimSuffix(err.Error(), ": "+kafka.UnsupportedVersion.Error()))
-	}
-	return nil
-}
-
 func (a *API) list(r *http.Request, c *call.Caller) (view.Undo, error) {
 	img, elapsedMs := a.Metadata.Image(), a.Metadata.ElapsedMs()
 	list := view.Undo{Topics: []view.DeletedTopic{}, Change: c.Change(access.Alter, acl.Cluster())}
-	if err := checkLevel(img); err != nil {
-		list.Off = err.Error()
-	}
 	for _, deleted := range deletedTopics(img, c.SeesTopic) {
 		if deleted.DueMs() <= elapsedMs {
 			continue
@@ -99,8 +87,7 @@ func deletedTopics(img *image.Image, matches func(name string) bool) []*image.De
 	return topics
 }
 
-// begin decodes the optional request body into asked, and returns up-to-date metadata. It fails if the feature level
-// does not support undo.
+// begin decodes the optional request body into asked, and returns up-to-date metadata.
 func (a *API) begin(r *http.Request, asked any) (*image.Image, error) {
 	if r.ContentLength != 0 {
 		if err := call.Read(r, asked); err != nil {
@@ -110,8 +97,7 @@ func (a *API) begin(r *http.Request, asked any) (*image.Image, error) {
 	if err := a.Metadata.CatchUp(r.Context()); err != nil {
 		return nil, err
 	}
-	img := a.Metadata.Image()
-	return img, checkLevel(img)
+	return a.Metadata.Image(), nil
 }
 
 // choose returns the topic with the given id among topics that share a name. id may be empty if there is only one.

@@ -55,7 +55,7 @@ type StoreRequests struct {
 // HistoryUse is the storage use and cost of one or more topics.
 type HistoryUse struct {
 	RemoteBytes    int64   `json:"remote_bytes"`     // size in the bucket
-	PlainBytes     int64   `json:"plain_bytes"`      // size of the remote batches before packing; 0 below feature level 3
+	PlainBytes     int64   `json:"plain_bytes"`      // size of the remote batches before packing
 	LocalBytes     int64   `json:"local_bytes"`      // size on the leaders' disks
 	UploadLagBytes int64   `json:"upload_lag_bytes"` // size of the sealed segments that are not uploaded yet
 	Objects        int64   `json:"objects"`          // number of remote segments

@@ -3,21 +3,9 @@ package view
 // PathPins is the path of the routes about pins.
 const PathPins = "/api/v1/pins"
 
-// The values of the parameter `formats` of a pin request.
-const (
-	// FormatPacked declares that the client can read packed objects.
-	FormatPacked = "packed"
-	// FormatHidden states that the client skips any hidden records that the pinned objects contain below the range's
-	// start.
-	FormatHidden = "hidden"
-	// FormatAttached states that the client tolerates the deletion of pinned objects. A read replica cannot protect
-	// objects in its source's bucket.
-	FormatAttached = "attached"
-)
-
-// ReadsAllFormats is the query string with which a pin request declares support for all of these formats. Older brokers
-// ignore it.
-const ReadsAllFormats = "?formats=" + FormatPacked + "," + FormatHidden + "," + FormatAttached
+// ReadsAllFormats is the query string without which a broker of 0.7 does not pin packed objects, objects with hidden
+// records or attached topics. Later brokers ignore it.
+const ReadsAllFormats = "?formats=packed,hidden,attached"
 
 // PinRequest is a request for a snapshot of a topic's remote segments. Their objects are not deleted during the lease,
 // so a program can read them directly from the bucket.

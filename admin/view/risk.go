@@ -8,7 +8,6 @@ type Risk struct {
 	State   string       `json:"state"`
 	Reasons []RiskReason `json:"reasons"` // worst first; empty if the state is `whole`
 	// Number of offsets of tiered topics that the leaders have not yet saved in the bucket, excluding deleted records.
-	// Leaders that run firn 0.6 or older report none.
 	Lost int64 `json:"lost,string"`
 	// Upper bound on the age of the oldest record that a restore would lose. It is 0 if nothing would be lost, and -1 if
 	// some partitions were not checked.

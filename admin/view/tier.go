@@ -15,8 +15,7 @@ type TierStatus struct {
 }
 
 // TierPartition describes the remote and local ranges of a partition, which overlap until local segments are deleted.
-// Values that only the leader knows are -1 if it does not respond. A leader of an older release does not report
-// `log_end` and `upload_lag_bytes`.
+// Values that only the leader knows are -1 if it does not respond.
 type TierPartition struct {
 	Topic          string `json:"topic"`
 	TopicID        string `json:"topic_id"`
@@ -29,7 +28,7 @@ type TierPartition struct {
 	LogEnd         int64  `json:"log_end"`     // the leader's log end offset
 	Segments       int64  `json:"segments"`    // number of remote segments
 	Bytes          int64  `json:"bytes"`       // total size of the remote segments
-	PlainBytes     int64  `json:"plain_bytes"` // size of the remote batches before packing; 0 below feature level 3
+	PlainBytes     int64  `json:"plain_bytes"` // size of the remote batches before packing
 	LocalBytes     int64  `json:"local_bytes"` // size on the leader's disk
 	Leader         int32  `json:"leader"`      // -1 if it has no leader
 	LeaderEpoch    int32  `json:"leader_epoch"`

@@ -13,7 +13,7 @@ const (
 type Undo struct {
 	Topics  []DeletedTopic  `json:"topics"`        // by name, the latest deletion first
 	Records []HiddenRecords `json:"records"`       // by topic, partition and offset
-	Off     string          `json:"off,omitempty"` // why undo is unavailable in this cluster; omitted if it is available
+	Off     string          `json:"off,omitempty"` // always omitted, because undo is available in every cluster
 	Change  Action          `json:"change"`        // whether the caller may bring back or drop topics and records
 }
 

@@ -24,8 +24,7 @@ type Verification struct {
 	Error string `json:"error,omitempty"`
 	// The reads that were skipped. Set only in the response to a request whose depth was lowered by `avoid_reads`.
 	Avoided *AvoidedReads `json:"avoided,omitempty"`
-	// The comparison of the nodes' metadata. Set only for a verification of all topics, in a multi-node cluster at feature
-	// level 9 or above.
+	// The comparison of the nodes' metadata. Set only for a verification of all topics, in a multi-node cluster.
 	Metadata *MetadataComparison `json:"metadata,omitempty"`
 }
 
@@ -69,6 +68,6 @@ type Garbage struct {
 	At          int64  `json:"at"`              // time of the controller's last check; 0 if none since it started
 	Error       string `json:"error,omitempty"` // why the last collection failed
 	// Confirms that the controller has honored the request's `without_checkpoint=true`. Omitted if the request lacks that
-	// option, or the controller does not support it.
+	// option.
 	WithoutCheckpoint bool `json:"without_checkpoint,omitempty"`
 }

@@ -6,11 +6,9 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/retry"
 	"github.com/firnlog/firn/internal/rpc"
-	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 )
 
@@ -142,10 +140,6 @@ func (c Client) Delete(ctx context.Context, name string) ([]string, error) {
 }
 
 func (c Client) call(ctx context.Context, request call) (response, error) {
-	level := c.Controller.Image().FeatureLevel(command.Feature)
-	if err := command.NeedLevel("a cluster link", feature.ClusterLinks, level); err != nil {
-		return response{}, err
-	}
 	const attempts = 5 // a change is retried if it conflicts with a concurrent poll of the source
 	for attempt := 1; ; attempt++ {
 		data, err := c.Controller.Ask(ctx, rpc.Links, method.Encode(request))

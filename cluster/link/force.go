@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/firnlog/firn/cluster/link/source"
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/image"
@@ -172,9 +171,6 @@ func (p *promotion) warnOfSkippedInput() {
 	}
 	if p.link != nil && p.link.Chain {
 		p.warn("%s: with --chain, the source may have had offsets before their output", risk)
-	}
-	if !img.Supports(feature.LinkOffsetOrder) {
-		p.warn("%s if a broker still runs release 0.4, which stores offsets before their output", risk)
 	}
 	p.warn("not checked: groups cannot repeat input that the source has already deleted, and their offsets can be ahead " +
 		"of a copy that this cluster has lost or replaced. In these cases, compare their offsets with their output")

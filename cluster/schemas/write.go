@@ -8,11 +8,9 @@ import (
 	"time"
 
 	"github.com/firnlog/firn/broker/registry"
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/rpc"
 	"github.com/firnlog/firn/internal/settings"
-	"github.com/firnlog/firn/metastore/command"
 )
 
 const changeRPC = rpc.Method[registry.Change, changeResponse](rpc.ChangeSchemas)
@@ -40,8 +38,7 @@ func (s *Service) Write(ctx context.Context, change registry.Change) (result reg
 				return err
 			}
 		}
-		// Check the subject's schema context here, because a leader that runs an older release does not.
-		if err := cmp.Or(s.checkWritable(), registry.CheckContext(change.Subject)); err != nil {
+		if err := s.checkWritable(); err != nil {
 			return err
 		}
 		result, err = s.forward(ctx, change)
@@ -90,17 +87,13 @@ func (s *Service) cancelAfterEpoch(ctx context.Context, cancel context.CancelFun
 	})
 }
 
-// ensureTopic checks the feature level, and creates the topic unless the change would be rejected.
+// ensureTopic creates the topic unless the change would be rejected.
 func (s *Service) ensureTopic(ctx context.Context, change registry.Change) error {
-	level := func() int16 { return s.options.Metadata.Image().FeatureLevel(command.Feature) }
-	if s.Exists() && level() >= feature.SchemaRegistry {
+	if s.Exists() {
 		return nil
 	}
 	if err := s.confirm(ctx); err != nil {
 		return err
-	}
-	if err := command.NeedLevel("Writing to the schema registry", feature.SchemaRegistry, level()); err != nil {
-		return registry.Errorf(registry.NotPermitted, "%v", err)
 	}
 	if s.Exists() {
 		return nil

@@ -3,7 +3,6 @@ package tables
 import (
 	"slices"
 
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/image"
@@ -29,9 +28,7 @@ func assigned(img *image.Image, broker kafka.BrokerID, config Config) (tables []
 		if export := settings.ExportOf(topic.Configs); export.Table != "" && Exporter(img, topic.ID) == broker {
 			table := Table{Topic: topic.Name, TopicID: topic.ID, Export: export, Source: topic.Source}
 			table.Erasure = dueErasure(img, topic, export.Table)
-			if table.Locates = img.Supports(feature.TableLocations); table.Locates {
-				table.FormerWarehouse = config.formerWarehouse(img, topic, export.Table)
-			}
+			table.FormerWarehouse = config.formerWarehouse(img, topic, export.Table)
 			if attachment, found := img.Attachment(topic.Source); found {
 				table.SourceStore, table.SourceSchemas = attachment.URL, img.HasSourceSchemas(topic.Name)
 			}

@@ -9,11 +9,8 @@ import (
 	"time"
 
 	"github.com/firnlog/firn/internal/duplex"
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/rpc"
-	"github.com/firnlog/firn/internal/settings"
-	"github.com/firnlog/firn/metastore/command"
 )
 
 // permitTimeout limits a PermitCall, which may wait for the object store. schemaTimeout limits a schema lookup for the
@@ -68,11 +65,6 @@ func (m *Manager) permit(ctx context.Context, job JobID) (none struct{}, err err
 	// Without schemas, every record would become a dead letter.
 	if table.Schema == "registry" && !hasSchemas && !m.options.Config.NamedRegistry {
 		return none, errors.New("the cluster has no schemas: register one, or set firn.console.schema.registry.url")
-	}
-	// A restore can bring firn.export.table into a cluster whose feature level is too low for it.
-	level := m.options.Image().FeatureLevel(command.Feature)
-	if err := command.NeedLevel(settings.ExportTable, feature.ManagedTables, level); err != nil {
-		return none, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, permitTimeout)
 	defer cancel()

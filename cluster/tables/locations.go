@@ -121,7 +121,7 @@ func (m *Manager) planLocation(table Table, located Located) (change command.Alt
 
 func (m *Manager) locate(ctx context.Context, located Located) (none struct{}, err error) {
 	table, err := m.update(located.Job, nil)
-	if err != nil || !table.Locates {
+	if err != nil {
 		return none, err
 	}
 	if change, err := m.planLocation(table, located); err != nil || len(change.Ops) == 0 {
@@ -148,7 +148,7 @@ func (m *Manager) locate(ctx context.Context, located Located) (none struct{}, e
 func (m *Manager) checkErased(table Table, uuid string) error {
 	topic, _ := m.options.Image().TopicInfoByID(table.TopicID)
 	known, recorded := settings.LocationsOf(topic.Configs).Current(table.Table)
-	if table.Locates && recorded && known.UUID != uuid {
+	if recorded && known.UUID != uuid {
 		return fmt.Errorf("the erasure waits until the export has replaced %s", known)
 	}
 	return nil

@@ -17,7 +17,6 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/retry"
 	"github.com/firnlog/firn/internal/settings"
-	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 )
 
@@ -31,7 +30,7 @@ type broker struct {
 func withBroker(t *testing.T, body func(t *testing.T, b *broker)) {
 	synctest.Test(t, func(t *testing.T) {
 		b := &broker{}
-		b.img.Store(image.Empty().WithFeatureLevel(command.Feature, command.Level4))
+		b.img.Store(image.Empty())
 		b.Manager = New(Options{
 			Logger: slog.New(slog.DiscardHandler), NodeID: 1, Image: b.img.Load, Launch: b.launch,
 			Rand: rand.New(rand.NewPCG(1, 1)), Permit: func(context.Context) error { return nil },
@@ -112,17 +111,6 @@ func TestATableThatKillsTheProcessDoesNotStopOthers(t *testing.T) {
 		}
 		if starts := b.started.Load(); good.Rows < 50 || starts < 5 || starts > 25 {
 			t.Errorf("after %d starts, the other table: %+v", starts, good)
-		}
-	})
-}
-
-func TestARestoredSettingWaitsForItsFeatureLevel(t *testing.T) {
-	withBroker(t, func(t *testing.T, b *broker) {
-		b.img.Store(b.img.Load().WithFeatureLevel(command.Feature, command.Level3))
-		b.set("a", "n.a", 1)
-		time.Sleep(time.Minute)
-		if s := b.Statuses()[0]; s.Rows != 0 || !strings.Contains(s.Reason, "--raise 4") {
-			t.Errorf("%+v", s)
 		}
 	})
 }

@@ -59,9 +59,8 @@ type Table struct {
 	TopicID kafka.TopicID
 	settings.Export
 	Erasure kafka.UUID // the id of the erasure that must be applied to the table, or zero
-	// Locates is true if the metadata records the table's location. FormerWarehouse then replaces Config.Warehouse if the
-	// table stays in a warehouse that the broker's settings no longer name.
-	Locates         bool
+	// FormerWarehouse replaces Config.Warehouse if the table stays in a warehouse that the broker's settings no longer
+	// name.
 	FormerWarehouse string
 	// Source and SourceStore are the cluster id and the object store URL of an attached topic's source. SourceSchemas is
 	// true if that cluster's schemas are attached too.

@@ -11,12 +11,11 @@ import (
 
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/cmd/firn/httpapi"
-	"github.com/firnlog/firn/metastore/command"
 )
 
 func TestReadersShowOnlyCommittedRecordsAndNameAnOpenTransaction(t *testing.T) {
 	t.Parallel()
-	r := newWindowRig(t, command.Level10, "")
+	r := newWindowRig(t, "")
 	r.transaction(kgo.TryCommit, windowEpoch, windowEpoch+1) // offsets 0 and 1
 	r.transaction(kgo.TryAbort, windowEpoch+2)               // offset 3
 	r.batch(r.plain, windowEpoch+3)

@@ -18,7 +18,6 @@ import (
 
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/cmd/firn/cli"
-	"github.com/firnlog/firn/metastore/command"
 )
 
 const (
@@ -30,7 +29,7 @@ const (
 	historySettings = " -p 1 -c retention.ms=-1 -c segment.ms=4320000000"
 )
 
-// historyRig has the same old records in three topics: "plain" without transactions, "imported" and "replayed".
+// historyRig has the same old records in several topics: in "plain" without transactions, and in the others with them.
 type historyRig struct {
 	*windowRig
 	random  *rand.Rand
@@ -39,37 +38,78 @@ type historyRig struct {
 	records []int64 // the distinct timestamps of the records that are left, in log order
 }
 
-// Markers have the broker's time below level 11, and remote segments have no time bounds below level 10.
 func TestHistoryInTransactionsSeeksAndExpiresLikePlainRecords(t *testing.T) {
-	for _, level := range []int16{command.Level9, command.Level10, command.Level11} {
-		t.Run(fmt.Sprint("level ", level), func(t *testing.T) {
-			t.Parallel()
-			r := &historyRig{
-				windowRig: newWindowRig(t, int(level), ""), random: rand.New(rand.NewPCG(94, uint64(level))),
-				begin: time.Now().UnixMilli() - (historyParts+1)*historyPeriodMs, topics: []string{"plain", "imported", "replayed"},
-			}
-			expires := level >= command.Level11
-			r.load(expires)
-			r.compare("on the disk")
-			if expires {
-				r.expire(2)
-				r.compare("on the disk after retention")
-			}
-			r.moveToBucket()
-			r.compare("in the bucket", "--from-bucket="+r.store()+" --http "+r.http)
-			r.compareObjects()
-			if expires {
-				r.expire(4)
-				r.compare("in the bucket after retention")
-			}
-			r.trim(r.records[1+r.random.IntN(len(r.records)/2)])
-			r.compare("in the bucket after a trim", "--from-bucket="+r.store()+" --http "+r.http)
-		})
+	t.Parallel()
+	r := newHistoryRig(newWindowRig(t, ""), "plain", "imported", "replayed")
+	r.load(true, func(first int, file string, part int) {
+		r.ok(t, "", fmt.Sprintf("import imported %s --time time --transaction-size %d", file, 1+part%2*1000))
+		r.ok(t, "", fmt.Sprintf("replay plain --to replayed --from-brokers -o %d:%d", first, len(r.records)))
+	})
+	r.compare("on the disk")
+	r.expire(2)
+	r.compare("on the disk after retention")
+	r.compareInBucket()
+	r.expire(4)
+	r.compare("in the bucket after retention")
+	r.compareAfterTrim(r.records[1+r.random.IntN(len(r.records)/2)])
+}
+
+// Only the markers of imports and replays take the time of their records.
+func TestHistorySeeksLikePlainRecordsDespiteMarkersWithTheBrokersTime(t *testing.T) {
+	t.Parallel()
+	r := newHistoryRig(newWindowRig(t, ""), "plain", "transactional")
+	r.load(false, func(first int, _ string, part int) {
+		for records := range slices.Chunk(r.records[first:], 1+part%2*1000) {
+			r.must(r.transactional.BeginTransaction())
+			r.produce(r.transactional, "transactional", records)
+			r.must(r.transactional.EndTransaction(t.Context(), kgo.TryCommit))
+		}
+	})
+	r.compare("on the disk")
+	r.compareInBucket()
+	r.compareAfterTrim(r.records[1+r.random.IntN(len(r.records)/2)])
+}
+
+func TestHistorySeeksLikePlainRecordsInSegmentsWithoutTimeBounds(t *testing.T) {
+	t.Parallel()
+	r := newHistoryRig(restoredWindowRig(t, "unbounded-history"), "plain", "imported", "replayed")
+	r.begin = windowEpoch
+	for _, record := range r.consume("plain -o :end") {
+		r.records = append(r.records, record.Timestamp)
+	}
+	r.compareInBucket()
+	// Such a segment knows only its first timestamp, which is no lower bound for a late record that becomes the first.
+	r.compareAfterTrim(slices.Max(r.records[1 : len(r.records)/2]))
+}
+
+func newHistoryRig(r *windowRig, topics ...string) *historyRig {
+	return &historyRig{
+		windowRig: r, random: rand.New(rand.NewPCG(94, 11)), topics: topics,
+		begin: time.Now().UnixMilli() - (historyParts+1)*historyPeriodMs,
 	}
 }
 
-// load writes the history. Where markers defeat segment.ms, it seals the segments itself, and shuffles the parts.
-func (r *historyRig) load(inOrder bool) {
+func (r *historyRig) compareInBucket() {
+	r.moveToBucket()
+	r.compare("in the bucket", "--from-bucket="+r.store()+" --http "+r.http)
+	r.compareObjects()
+}
+
+func (r *historyRig) compareAfterTrim(first int64) {
+	r.trim(first)
+	r.compare("in the bucket after a trim", "--from-bucket="+r.store()+" --http "+r.http)
+}
+
+func (r *historyRig) produce(client *kgo.Client, topic string, timestamps []int64) {
+	for _, at := range timestamps {
+		client.Produce(r.t.Context(), &kgo.Record{Topic: topic, Value: make([]byte, 20), Timestamp: time.UnixMilli(at)}, nil)
+	}
+	r.must(client.Flush(r.t.Context()))
+}
+
+// load writes each part of the history to "plain" and to a file, and calls writeOthers with the index of its first
+// record. Where markers defeat segment.ms, it seals the segments itself, and shuffles the parts.
+func (r *historyRig) load(inOrder bool, writeOthers func(first int, file string, part int)) {
 	for _, topic := range r.topics {
 		r.ok(r.t, "", fmt.Sprint("topic create ", topic, historySettings, " -c remote.storage.enable=", !inOrder))
 	}
@@ -86,13 +126,11 @@ func (r *historyRig) load(inOrder bool) {
 			}
 			at := r.begin + int64(period)*historyPeriodMs + r.random.Int64N(40*historyDayMs)
 			r.records, rows = append(r.records, at), rows+fmt.Sprintf("{\"time\":%d}\n", at)
-			r.plain.Produce(r.t.Context(), &kgo.Record{Topic: "plain", Value: make([]byte, 20), Timestamp: time.UnixMilli(at)}, nil)
 		}
-		r.must(r.plain.Flush(r.t.Context()))
+		r.produce(r.plain, "plain", r.records[first:])
 		file := filepath.Join(r.t.TempDir(), "rows.jsonl")
 		r.must(os.WriteFile(file, []byte(rows), 0o600))
-		r.ok(r.t, "", fmt.Sprintf("import imported %s --time time --transaction-size %d", file, 1+part%2*1000))
-		r.ok(r.t, "", fmt.Sprintf("replay plain --to replayed --from-brokers -o %d:%d", first, len(r.records)))
+		writeOthers(first, file, part)
 		for _, topic := range r.topics {
 			r.await("the marker", func() bool {
 				return r.of(topic)(r.admin.ListCommittedOffsets(r.t.Context(), topic)).Offset == r.end(topic)
@@ -258,7 +296,7 @@ func (r *historyRig) compareObjects() {
 
 func TestHistorySeekFindsMarkersWithKafkasLookup(t *testing.T) {
 	t.Parallel()
-	r := newWindowRig(t, command.Level10, "", "firn.timestamp.lookup=kafka")
+	r := newWindowRig(t, "", "firn.timestamp.lookup=kafka")
 	r.ok(t, "", "topic alter t -c local.retention.ms=-2")
 	r.transaction(kgo.TryCommit, windowEpoch)
 	r.batch(r.plain, windowEpoch+2)

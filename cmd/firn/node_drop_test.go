@@ -6,36 +6,28 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/firnlog/firn/metastore/command"
 )
 
 func TestTierDropListsAndDeletesTheRecordsThatAreOnlyInTheBucket(t *testing.T) {
 	t.Parallel()
 	const disable = "topic alter flights -c remote.storage.enable=false -c remote.log.delete.on.disable=true " +
 		"-c local.retention.ms=-2"
-	for _, level := range []int{command.Level8, command.Level9} {
-		s := newPackingNode(t, t.TempDir(), level).started(t)
-		s.ok(t, "", "topic create flights -c remote.storage.enable=true -c retention.ms=-1 -c local.retention.ms=1")
-		lines := s.uploadFlights(t, 1)
-		for deadline := time.Now().Add(30 * time.Second); !strings.Contains(s.api(t, "tier status", 0, ""), "500–500"); {
-			if time.Now().After(deadline) {
-				t.Fatal("the local segment is not deleted")
-			}
+	s := newPackingNode(t, t.TempDir()).started(t)
+	s.ok(t, "", "topic create flights -c remote.storage.enable=true -c retention.ms=-1 -c local.retention.ms=1")
+	lines := s.uploadFlights(t, 1)
+	for deadline := time.Now().Add(30 * time.Second); !strings.Contains(s.api(t, "tier status", 0, ""), "500–500"); {
+		if time.Now().After(deadline) {
+			t.Fatal("the local segment is not deleted")
 		}
-		s.api(t, "tier drop flights", 1, "tiered storage is enabled")
-		s.expectWarning(t, disable+" --dry-run", "in 1 partition, the leader's disk lacks", "`firn tier drop flights`")
-		s.expectWarning(t, disable, "firn does not download them")
-		if level < command.Level9 {
-			s.api(t, "tier drop flights", 1, "requires feature level 9")
-			continue
-		}
-		s.api(t, "tier drop flights --dry-run", 0, "flights 0 0–500 would be deleted")
-		if got := s.ok(t, "", "consume flights"); got != lines {
-			t.Errorf("after a dry run, a consumer gets %d of %d bytes", len(got), len(lines))
-		}
-		s.api(t, "tier drop flights", 0, "flights 0 0–500 deleted")
-		s.api(t, "tier drop flights", 0, "no records to give up")
-		s.api(t, "undo list", 0, "flights")
 	}
+	s.api(t, "tier drop flights", 1, "tiered storage is enabled")
+	s.expectWarning(t, disable+" --dry-run", "in 1 partition, the leader's disk lacks", "`firn tier drop flights`")
+	s.expectWarning(t, disable, "firn does not download them")
+	s.api(t, "tier drop flights --dry-run", 0, "flights 0 0–500 would be deleted")
+	if got := s.ok(t, "", "consume flights"); got != lines {
+		t.Errorf("after a dry run, a consumer gets %d of %d bytes", len(got), len(lines))
+	}
+	s.api(t, "tier drop flights", 0, "flights 0 0–500 deleted")
+	s.api(t, "tier drop flights", 0, "no records to give up")
+	s.api(t, "undo list", 0, "flights")
 }

@@ -9,30 +9,26 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	node "github.com/firnlog/firn"
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/cmd/firn/cli"
 	"github.com/firnlog/firn/cmd/firn/demo"
-	"github.com/firnlog/firn/metastore/command"
 )
 
-// packingNode is a node whose first feature level a test chooses.
+// packingNode is a node that can be restored before it starts, and stopped by its test.
 type packingNode struct {
 	copiedNode
 	cfg node.Config
 }
 
-func newPackingNode(t *testing.T, bucket string, level int) *packingNode {
+func newPackingNode(t *testing.T, bucket string) *packingNode {
 	t.Helper()
 	n := &packingNode{}
 	n.dir, n.folder = t.TempDir(), bucket
 	var err error
 	n.cfg, err = node.LoadConfig(node.Sources{DataDir: n.dir, Set: []string{
 		"listeners=PLAINTEXT://127.0.0.1:0", "firn.http.listener=127.0.0.1:0", "log.retention.check.interval.ms=100",
-		"firn.object.store=" + n.store(), fmt.Sprint("firn.initial.version=", level), "firn.tier.merge.bytes=0",
+		"firn.object.store=" + n.store(), "firn.tier.merge.bytes=0",
 		"firn.backup.interval.ms=0", // uploads do not wait
 	}})
 	if err != nil {
@@ -62,12 +58,17 @@ func (s bucketShell) api(t *testing.T, line string, status int, want string) str
 	return got.out
 }
 
-// uploadFlights adds one object of 500 records to the topic flights, which then has so many objects.
-func (s bucketShell) uploadFlights(t *testing.T, objects int64) (lines string) {
-	t.Helper()
+func flightLines(object int64) (lines string) {
 	for i := range 500 {
-		lines += fmt.Sprintf("{\"object\":%d,\"flight\":%d,\"origin\":\"JFK\",\"dest\":\"LAX\"}\n", objects, i)
+		lines += fmt.Sprintf("{\"object\":%d,\"flight\":%d,\"origin\":\"JFK\",\"dest\":\"LAX\"}\n", object, i)
 	}
+	return lines
+}
+
+// uploadFlights adds one object of 500 records to the topic flights, which then has so many objects.
+func (s bucketShell) uploadFlights(t *testing.T, objects int64) string {
+	t.Helper()
+	lines := flightLines(objects)
 	s.ok(t, lines, "produce flights --compression none")
 	server := cli.HTTPFlag{Address: s.http}
 	if err := server.Post(t.Context(), view.PathHistory+"/flights/seal", &view.Done{}); err != nil {
@@ -88,15 +89,15 @@ func (s bucketShell) rejectsPacking(t *testing.T, reason string) {
 
 const createFlights = "topic create flights -p 1 -c remote.storage.enable=true -c local.retention.ms=1"
 
-func TestBelowLevel3TierPackOnlyEstimates(t *testing.T) {
-	s := newPackingNode(t, t.TempDir(), command.Level2).started(t)
-	s.ok(t, "", createFlights)
+func TestWithPackingOffTierPackOnlyEstimates(t *testing.T) {
+	s := newPackingNode(t, t.TempDir()).started(t)
+	s.ok(t, "", createFlights+" -c firn.remote.pack=false")
 	s.uploadFlights(t, 1)
 	s.api(t, "tier ls flights -f json", 0, `"packed": false`)
 	if out := s.api(t, "tier pack flights --dry-run", 0, "saves about"); strings.Contains(out, "(0%)") {
 		t.Error(out)
 	}
-	s.rejectsPacking(t, "--raise 3")
+	s.rejectsPacking(t, "set firn.remote.pack=true")
 }
 
 func TestWithAStorageClassVerifyDefaultsToListing(t *testing.T) {
@@ -124,28 +125,12 @@ func TestWithAStorageClassVerifyDefaultsToListing(t *testing.T) {
 	}
 }
 
-func raiseToLevel3(t *testing.T, broker string) {
-	t.Helper()
-	client, err := kgo.NewClient(kgo.SeedBrokers(broker))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer client.Close()
-	request := kmsg.NewPtrUpdateFeaturesRequest()
-	request.FeatureUpdates = []kmsg.UpdateFeaturesRequestFeatureUpdate{
-		{Feature: command.Feature, MaxVersionLevel: command.Level3, UpgradeType: 1},
-	}
-	if response, err := request.RequestWith(t.Context(), client); err != nil || response.ErrorCode != 0 {
-		t.Fatalf("%+v: %v", response, err)
-	}
-}
-
 func TestTheFlightsArePackedToAFifth(t *testing.T) {
 	flights, err := demo.Flights()
 	if err != nil {
 		t.Fatal(err)
 	}
-	n := newPackingNode(t, t.TempDir(), command.Level3).started(t)
+	n := newPackingNode(t, t.TempDir()).started(t)
 	n.ok(t, "", createFlights)
 	n.ok(t, string(bytes.Join(flights, []byte("\n"))), "produce flights --compression none")
 	server, status := cli.HTTPFlag{Address: n.http}, view.TierStatus{}

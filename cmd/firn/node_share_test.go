@@ -8,8 +8,6 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
-
-	"github.com/firnlog/firn/metastore/command"
 )
 
 func TestShareGroupCommands(t *testing.T) {
@@ -64,7 +62,7 @@ func TestShareGroupCommands(t *testing.T) {
 
 func TestShareGroupPrintsNoAbortedRecordUnlessAskedTo(t *testing.T) {
 	t.Parallel()
-	r := newWindowRig(t, command.Level11, "", "offsets.topic.num.partitions=1")
+	r := newWindowRig(t, "", "offsets.topic.num.partitions=1")
 	r.batch(r.plain, windowEpoch)
 	r.transaction(kgo.TryAbort, windowEpoch+1)
 	r.transaction(kgo.TryCommit, windowEpoch+2)

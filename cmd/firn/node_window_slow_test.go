@@ -12,28 +12,18 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/firnlog/firn/metastore/command"
 )
 
 func TestWindowSelectsWhatAFullScanDoes(t *testing.T) {
 	t.Parallel()
-	r, random := newWindowRig(t, command.Level9, shortSegments), rand.New(rand.NewPCG(7, 9))
-	r.disorder(random, 0, 15)
-	oldEnd := r.evict()
-	raise := kmsg.NewPtrUpdateFeaturesRequest()
-	raise.FeatureUpdates = []kmsg.UpdateFeaturesRequestFeatureUpdate{{Feature: command.Feature, MaxVersionLevel: command.Level10, UpgradeType: 1}}
-	r.await("the feature level", func() bool {
-		response, err := raise.RequestWith(t.Context(), r.plain)
-		return err == nil && response.ErrorCode == 0
-	})
+	r, random := restoredWindowRig(t, "unbounded-disorder"), rand.New(rand.NewPCG(7, 9))
+	oldEnd := r.offset(r.admin.ListEndOffsets(t.Context(), "t"))
 	r.disorder(random, 15, 45)
 	remoteEnd, bounded := r.evict(), 0
 	for file, tail := range r.tails() {
 		if tail.TimeBounds.Min.Known {
 			if bounded++; tail.BaseOffset < oldEnd {
-				t.Errorf("%s has time bounds below level 10", file)
+				t.Errorf("the recorded segment %s has time bounds", file)
 			}
 		}
 	}
@@ -65,24 +55,20 @@ func TestWindowSelectsWhatAFullScanDoes(t *testing.T) {
 // The other objects are deleted, so a reader that needs one fails.
 func TestWindowOfAnHourNeedsOnlyTheSegmentsThatOverlapIt(t *testing.T) {
 	t.Parallel()
-	for level, lateness := range map[int]string{command.Level10: "", command.Level9: "10m"} {
-		t.Run(fmt.Sprint("level ", level), func(t *testing.T) {
+	const since = windowEpoch + 1210*hourMs
+	for name, lateness := range map[string]string{"with time bounds": "", "without time bounds": "10m"} {
+		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			const segmentHours, since = 120, windowEpoch + 1210*hourMs
-			r, want := newWindowRig(t, level, "-c segment.ms=1000"), 1
-			for first := int64(0); first < 365*24; first += segmentHours {
-				timestamps := make([]int64, segmentHours)
-				for i := range timestamps {
-					timestamps[i] = windowEpoch + (first+int64(i))*hourMs
-				}
-				if first == 50*segmentHours && lateness == "" {
-					timestamps[7], want = since+1, 3
-				}
-				r.batch(r.plain, timestamps...)
+			var r *windowRig
+			if lateness == "" {
+				r = yearWithALateRecord(t, since+1)
+			} else {
+				r = restoredWindowRig(t, "unbounded-year")
 			}
-			remoteEnd := r.evict()
+			remoteEnd, want := r.evict(), 1
 			if lateness == "" {
 				r.batch(r.plain, since+2)
+				want = 3
 			}
 			all, deleted := r.consume("--meta-only --from-bucket --http "+r.http), 0
 			all = append(all, r.consume(fmt.Sprint("-o ", all[len(all)-1].Offset+1))...)
@@ -101,7 +87,7 @@ func TestWindowOfAnHourNeedsOnlyTheSegmentsThatOverlapIt(t *testing.T) {
 
 func TestWindowSkipsABackfillDespiteTheTimesOfItsMarkers(t *testing.T) {
 	t.Parallel()
-	r := newWindowRig(t, command.Level10, strings.Replace(shortSegments, "=24", "=36", 1))
+	r := newWindowRig(t, strings.Replace(shortSegments, "=24", "=36", 1))
 	for hour := range int64(16) {
 		r.transaction(kgo.TryCommit, windowEpoch+hour*hourMs)
 	}
@@ -118,4 +104,21 @@ func TestWindowSkipsABackfillDespiteTheTimesOfItsMarkers(t *testing.T) {
 	if hour.Rows != 1 || hour.BucketBytes == 0 || hour.BucketBytes > all.BucketBytes/4 {
 		t.Errorf("one hour takes %+v, and all take %+v", hour, all)
 	}
+}
+
+// yearWithALateRecord produces one record for each hour of a year. One of the 51st segment has the given time instead.
+func yearWithALateRecord(t *testing.T, late int64) *windowRig {
+	const segmentHours = 120
+	r := newWindowRig(t, "-c segment.ms=1000")
+	for first := int64(0); first < 365*24; first += segmentHours {
+		timestamps := make([]int64, segmentHours)
+		for i := range timestamps {
+			timestamps[i] = windowEpoch + (first+int64(i))*hourMs
+		}
+		if first == 50*segmentHours {
+			timestamps[7] = late
+		}
+		r.batch(r.plain, timestamps...)
+	}
+	return r
 }

@@ -18,8 +18,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	node "github.com/firnlog/firn"
 	"github.com/firnlog/firn/admin/view"
-	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/tiering/segment"
 )
 
@@ -37,21 +37,30 @@ type windowRig struct {
 	keys                 int
 }
 
-func newWindowRig(t *testing.T, level int, topicFlags string, settings ...string) *windowRig {
+func newWindowRig(t *testing.T, topicFlags string, settings ...string) *windowRig {
 	r := &windowRig{t: t, bucketShell: bucketShell{folder: t.TempDir()}}
-	r.broker, r.http = startNode(t, append(settings, "firn.object.store="+r.store(), "firn.backup.interval.ms=0",
-		"firn.tier.merge.bytes=0", "log.retention.check.interval.ms=100", "firn.tier.checkpoint.interval.ms=1000", "log.cleaner.backoff.ms=50",
-		fmt.Sprint("firn.initial.version=", level))...)
+	r.start(r.sources(settings...))
 	r.ok(t, "", "topic create t -p 1 -c remote.storage.enable=true -c retention.ms=-1 -c local.retention.ms=1 "+topicFlags)
+	return r
+}
+
+func (r *windowRig) sources(settings ...string) node.Sources {
+	return node.Sources{DataDir: r.t.TempDir(), Set: append(settings, "listeners=PLAINTEXT://127.0.0.1:0",
+		"firn.http.listener=127.0.0.1:0", "firn.object.store="+r.store(), "firn.backup.interval.ms=0", "firn.tier.merge.bytes=0",
+		"log.retention.check.interval.ms=100", "firn.tier.checkpoint.interval.ms=1000", "log.cleaner.backoff.ms=50")}
+}
+
+func (r *windowRig) start(sources node.Sources) {
+	running := runNode(r.t, sources)
+	r.broker, r.http = running.Addr(), running.HTTPAddr()
 	connect := func(option kgo.Opt) *kgo.Client {
 		client, err := kgo.NewClient(kgo.SeedBrokers(r.broker), kgo.DefaultProduceTopic("t"), kgo.ManualFlushing(), option)
 		r.must(err)
-		t.Cleanup(client.Close)
+		r.t.Cleanup(client.Close)
 		return client
 	}
 	r.plain, r.transactional = connect(kgo.ClientID("plain")), connect(kgo.TransactionalID("writer"))
 	r.admin = kadm.NewClient(r.plain)
-	return r
 }
 
 func (r *windowRig) must(err error) {
@@ -229,7 +238,7 @@ const shortSegments = "-c segment.index.bytes=24 -c index.interval.bytes=0 -c se
 
 func TestWindowFlagsAndIsolation(t *testing.T) {
 	t.Parallel()
-	r := newWindowRig(t, command.Level10, "")
+	r := newWindowRig(t, "")
 	r.transaction(kgo.TryCommit, windowEpoch, windowEpoch+1)
 	r.transaction(kgo.TryAbort, windowEpoch+2)
 	r.batch(r.plain, windowEpoch+3)

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/firnlog/firn/cmd/firn/cli"
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 )
 
@@ -101,7 +100,7 @@ func TestRemovalLooksPastMarkersAndOddTimestamps(t *testing.T) {
 // The markers of an application keep its old records, on disk and in the bucket. Those of an import do not.
 func TestRemovalIsNotPromisedWhereMarkersKeepRecords(t *testing.T) {
 	t.Parallel()
-	r := newWindowRig(t, feature.ImportMarkerTimes, "")
+	r := newWindowRig(t, "")
 	r.ok(t, "", "topic create disk imported -c retention.ms=-1 -c remote.storage.enable=false")
 	old := fmt.Sprint(" --timestamp ", time.Now().Add(-240*time.Hour).UnixMilli())
 	for topic, id := range map[string]string{"disk": "x", "t": "x", "imported": kafka.ImportPrefix + "x"} {
@@ -132,7 +131,7 @@ func TestRemovalIsNotPromisedWhereMarkersKeepRecords(t *testing.T) {
 // A lookup by time skips both the markers and the record without a timestamp.
 func TestRemovalByTimeStopsAtARecordWithoutATimestampBetweenTransactions(t *testing.T) {
 	t.Parallel()
-	r := newWindowRig(t, feature.ImportMarkerTimes, "")
+	r := newWindowRig(t, "")
 	old := fmt.Sprint("produce t --transactional-id x --timestamp ", time.Now().Add(-240*time.Hour).UnixMilli())
 	r.ok(t, "a\n", old)
 	r.await("the marker", func() bool {

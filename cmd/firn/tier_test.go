@@ -28,8 +28,7 @@ func adminServer(t *testing.T) string {
 			{Topic: "flights", Partition: 1, LogStart: -1, LocalStart: -1, LogEnd: -1, LocalBytes: -1, UploadLagBytes: -1},
 			{Topic: "flights", Partition: 2, Leader: 2, LogStart: -1, LocalStart: -1, LogEnd: -1, LocalBytes: -1,
 				UploadLagBytes: -1},
-			{Topic: "flights", Partition: 3, Leader: 2, LocalStart: 7, HighWatermark: 9, LogEnd: -1, LocalBytes: 1 << 10,
-				UploadLagBytes: -1},
+			{Topic: "flights", Partition: 3, Leader: 2, LocalStart: 7, HighWatermark: 8, LogEnd: 9, LocalBytes: 1 << 10},
 			{Topic: "other", LogEnd: 5},
 		}})
 	})
@@ -38,11 +37,15 @@ func adminServer(t *testing.T) string {
 			answer(w, http.StatusNotFound, view.Error{Error: "there is no topic " + topic})
 			return
 		}
-		answer(w, http.StatusOK, view.TierObjects{Topic: "flights", Entries: []view.TierEntry{
+		entries := []view.TierEntry{
 			{Topic: "flights", BaseOffset: 0, EndOffset: 100, LeaderEpoch: 2, Bytes: 2048, MaxTimestamp: 1357035300000,
 				Key: "a.seg"},
 			{Topic: "flights", Partition: 1, EndOffset: 7, MaxTimestamp: -1, Key: "b.seg"},
-		}})
+		}
+		if r.URL.Query().Get("partition") == "1" {
+			entries = entries[1:]
+		}
+		answer(w, http.StatusOK, view.TierObjects{Topic: "flights", Entries: entries})
 	})
 	asked := 0
 	verification := func(w http.ResponseWriter, r *http.Request) {
@@ -80,7 +83,7 @@ func TestTierCommands(t *testing.T) {
 flights 0 0 0–900 9 5.0 MiB 900–1000 1.0 MiB 0 B 0
 flights 1 - 0–0 0 0 B offline - - 0
 flights 2 - 0–0 0 0 B on broker 2 - - 2
-flights 3 0 0–0 0 0 B 7–9 1.0 KiB - 2
+flights 3 0 0–0 0 0 B 7–9 1.0 KiB 0 B 2
 other 0 0 0–0 0 0 B 0–5 0 B 0 B 0
 `},
 		{line: "tier status other", want: `TOPIC PARTITION LOG START REMOTE OBJECTS BYTES LOCAL BYTES TO UPLOAD

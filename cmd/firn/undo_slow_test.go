@@ -8,12 +8,11 @@ import (
 
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/cmd/firn/cli"
-	"github.com/firnlog/firn/metastore/command"
 )
 
 func TestUndoCommands(t *testing.T) {
 	t.Parallel()
-	s := startNodeAtLevel(t, command.Level3)
+	s := startUndoNode(t)
 	const create, records = "topic create orders -c remote.storage.enable=true", "one\ntwo\nthree\n"
 	s.expectWords(t, "undo list", 0, "no deleted topics")
 	s.ok(t, "", "topic create local -c remote.storage.enable=false")
@@ -51,7 +50,7 @@ func TestUndoCommands(t *testing.T) {
 
 func TestAnExportWaitsAtHiddenRecordsUntilAnUndoOrADrop(t *testing.T) {
 	t.Parallel()
-	s := startNodeAtLevel(t, command.Level3)
+	s := startUndoNode(t)
 	export := "export orders --iceberg --from-brokers --to " + t.TempDir()
 	s.ok(t, "", "topic create orders -c remote.storage.enable=true")
 	s.ok(t, "one\n", "produce orders")
@@ -72,4 +71,10 @@ func TestAnExportWaitsAtHiddenRecordsUntilAnUndoOrADrop(t *testing.T) {
 	s.ok(t, "", "undo drop orders")
 	s.expectWords(t, export, cli.ExitPartial, "offsets 3 to 4")
 	s.expectWords(t, export, 0, "no new rows")
+}
+
+func startUndoNode(t *testing.T) (s shell) {
+	t.Helper()
+	s.broker, s.http = startNode(t)
+	return s
 }

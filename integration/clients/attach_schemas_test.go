@@ -5,7 +5,6 @@ package clients
 import (
 	"encoding/json"
 	"fmt"
-	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -106,11 +105,6 @@ func TestAttachedTopicsAreDecodedAndExportedWithTheSchemasOfTheirSource(t *testi
 	n.expect(n.run("schema add other-value -", `"int"`), "read-only mode", "status 1")
 	for _, command := range []string{"produce", "tier pack", "tier verify"} {
 		n.expect(n.run(command+" eu.orders", "x"), "attached from another cluster", "status 1")
-	}
-	older := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
-	pin, err := older.Post("http://"+n.HTTP+view.PathPins+"?formats=packed,hidden", "application/json", strings.NewReader(`{"topic":"eu.orders"}`))
-	if err != nil || pin.Body.Close() != nil || pin.StatusCode != http.StatusConflict {
-		t.Errorf("the pin of an older client: %v, %v", pin, err)
 	}
 	_, metrics := n.Get("/metrics")
 	n.expect(metrics, `firn_attach_following{source="`+first.Cluster+`"} 1`)

@@ -130,7 +130,7 @@ func httpRows(o objects) []routeRow {
 		{pattern: "GET /api/v1/garbage"},
 		{pattern: "POST /api/v1/garbage"},
 		{pattern: "GET /api/v1/restore", repeat: topic},
-		{pattern: "POST /api/v1/pins", query: "formats=packed", bodies: one(`{"topic":"private"}`, `{"topic":"private","partitions":[`+many(`{"partition":0}`)+`]}`)},
+		{pattern: "POST /api/v1/pins", bodies: one(`{"topic":"private"}`, `{"topic":"private","partitions":[`+many(`{"partition":0}`)+`]}`)},
 		{pattern: "GET /api/v1/pins"},
 		{pattern: "POST /api/v1/pins/{id}"},
 		{pattern: "DELETE /api/v1/pins/{id}"},

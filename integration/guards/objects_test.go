@@ -74,7 +74,7 @@ func (e endpoint) createObjects(t *testing.T, c client) objects {
 	e.await(t, "GET /iceberg/v1/namespaces/private/tables/private", "", "manifest-list")
 	e.must(t, "PATCH /api/v1/topics/exported/settings", `{"reset":["firn.export.interval.ms"]}`)
 	attached := e.await(t, "POST /api/v1/attachments", `{"url":"`+store+`","prefix":"a."}`, `"topics":1`)
-	pin := e.must(t, "POST /api/v1/pins?formats=packed", `{"topic":"private"}`)
+	pin := e.must(t, "POST /api/v1/pins", `{"topic":"private"}`)
 	return objects{source.Addr(), store, parse[view.Attachment](t, attached).Cluster, parse[view.Pin](t, pin).ID}
 }
 

@@ -76,8 +76,8 @@ func TestCheckReportsALinkThatCannotBeCreated(t *testing.T) {
 		w.target.expectFindings("old", checkFrom("source1:1"), "error options")
 		copies := view.LinkOptions{From: w.target.Seeds, Groups: "none"}
 		w.source.expectFindings("back", copies, "error ring orders", "warning no-groups")
-		older := w.newCluster("older", 1, objectstore.NewMemory(), "firn.initial.version=5").start()
-		older.expectFindings("old", copies, "error feature-level", "warning no-groups", "warning skipped orders")
+		other := w.newCluster("other", 1, objectstore.NewMemory()).start()
+		other.expectFindings("old", copies, "warning no-groups", "warning skipped orders")
 	})
 }
 

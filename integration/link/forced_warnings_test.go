@@ -13,23 +13,22 @@ import (
 
 func TestPromoteNowSaysWhenGroupsMaySkipInput(t *testing.T) {
 	for name, c := range map[string]struct {
-		settings, topics []string
-		chain            bool
-		before           func(*world)
-		want             string
+		topics []string
+		chain  bool
+		before func(*world)
+		want   string
 	}{
 		"together":     {},
 		"output first": {topics: []string{"output"}, want: "promoted separately: " + jobChangelog + "; orders"},
 		"input first":  {before: func(w *world) { w.promote("orders") }, want: "promoted separately: orders"},
 		"chain":        {chain: true, want: "--chain"},
-		"level 8":      {settings: []string{"firn.initial.version=8"}, want: "release 0.4"},
 		"repartition": {want: "Kafka Streams deletes: job-a-repartition", before: func(w *world) {
 			w.source.Create("job-a-repartition", 1)
 			w.awaitCopied("job-a-repartition")
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			runWith(t, layout{target: c.settings}, func(w *world) {
+			run(t, func(w *world) {
 				w.linkJob(func(l *image.Link) { l.Chain = c.chain })
 				w.withholdTopic("output")
 				w.processOrders("c d", 4)

@@ -237,8 +237,5 @@ func TestInvalidLinksAreRejected(t *testing.T) {
 			w.Rejected(err, kafka.InvalidRequest, text)
 		}
 		w.Rejected(w.resumeLink(link.Change{}), kafka.ResourceNotFound, "does not exist")
-		older := w.newCluster("older", 1, objectstore.NewMemory(), "firn.initial.version=7").start()
-		_, err := older.links().Create(w.Ctx(), image.Link{Name: "old", Bootstrap: w.source.Seeds})
-		w.Rejected(err, kafka.UnsupportedVersion, "--raise 8")
 	})
 }

@@ -20,7 +20,6 @@ import (
 	"github.com/firnlog/firn"
 	"github.com/firnlog/firn/integration/machine"
 	"github.com/firnlog/firn/integration/testbed"
-	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/tiering/objectstore/objectstoretest"
 )
 
@@ -238,12 +237,12 @@ func TestTheRegistryWorksWithoutAnObjectStore(t *testing.T) {
 	})
 }
 
-// Schema registry and feature level below 5, another registry: it serves what _schemas has, and leaves the topic to
-// other writers.
+// Schema registry and another registry: it serves what _schemas has, and leaves the topic to other writers until its
+// own first write.
 func TestTheRegistryTakesOverItsTopicWithTheFirstWrite(t *testing.T) {
 	testbed.InCluster(t, 1, 3, nil, func(c *testbed.Cluster) {
 		c.ServeRegistry(1, 2, 3)
-		c.BeginAt(command.Level4, 1, 2, 3)
+		c.Begin(1, 2, 3)
 		c.CreateTopic(testbed.SchemasTopic, 1, nil)
 		admin, ctx := c.Admin(), c.Ctx()
 		produce := func(subject string, id int) error {
@@ -255,10 +254,7 @@ func TestTheRegistryTakesOverItsTopicWithTheFirstWrite(t *testing.T) {
 		c.Must(errors.Join(produce("a", 40), produce(":.context:a", 90), produce("", 39)))
 		c.RegistersAs(1, ":.context:a", 90)
 		c.RegistersAs(1, "a", 40)
-		registryError(c, 42205, "--raise 5")(c.TryRegister(1, "c"))
-		expectRegistryFinding(c, 1, "registry_read_only")
 		expectRegistryFinding(c, 1, "registry_records_skipped")
-		c.RaiseLevel(command.Level5)
 		registryError(c, 409, "")(c.RegistryAt(2).CreateSchema(ctx, "a", sr.Schema{Schema: `"int"`}))
 		c.Must(produce("b", 41))
 		c.RegistersAs(2, "c", 42)

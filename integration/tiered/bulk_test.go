@@ -254,39 +254,31 @@ func consumeAll(s *testbed.Scenario, topic string, partition int32, committed bo
 	return records
 }
 
-// Hidden records and older commands: a pin that would list them is rejected, and firn export falls back to the brokers.
-func TestBulkReadPinGivesHiddenRecordsOnlyToClientsThatSkipThem(t *testing.T) {
+func TestBulkReadOfAPinSkipsHiddenRecords(t *testing.T) {
 	testbed.InScenario(t, 1, []string{noMerges}, func(s *testbed.Scenario) {
 		sent := uploadMixed(s, func(object int) []*kgo.Record { return testbed.Numbered("t", 0, 100*object, 100, 100) })
-		expectPin := func(formats string, from, wantStart int64, missing string) {
+		expectPin := func(formats string, from, wantStart int64) {
 			t.Helper()
 			var pin view.Pin
 			status, body := s.HTTP(http.MethodPost, view.PathPins+formats,
 				fmt.Sprintf(`{"topic":"t","partitions":[{"partition":0,"from":%d}]}`, from))
-			if missing != "" {
-				if status != http.StatusConflict || !strings.Contains(body, missing+" data") || len(listPins(s)) > 0 {
-					t.Fatalf("%q from %d: %d %s, and the pins are %v", formats, from, status, body, listPins(s))
-				}
-				return
-			}
 			if err := json.Unmarshal([]byte(body), &pin); err != nil || status != http.StatusOK {
 				t.Fatalf("%q from %d: %d %s", formats, from, status, body)
 			}
 			testbed.ExpectEqual(t, "the records", testbed.Try(s.BulkRead(s.SnapshotOf(pin), false)).OrFail(t), testbed.FormatRecords(sent[wantStart:]))
 			endPin(s, pin.ID)
 		}
-		const onlyPacked = "?formats=" + view.FormatPacked
-		expectPin("", 0, 0, view.FormatPacked)
-		expectPin(onlyPacked, 0, 0, "")
+		expectPin("", 0, 0)
 		s.DeleteRecords("t", 100) // all of the first object, which the pin then leaves out
-		expectPin(onlyPacked, 0, 100, "")
+		expectPin("", 0, 100)
 		s.DeleteRecords("t", 150)
-		expectPin(onlyPacked, 0, 0, view.FormatHidden)
-		expectPin(onlyPacked, 170, 0, view.FormatHidden)
-		expectPin(onlyPacked, 200, 200, "")
-		expectPin(view.ReadsAllFormats, 0, 150, "")
+		expectPin("", 170, 170)
+		expectPin("", 200, 200)
+		for _, ignored := range []string{"", "?formats=packed", view.ReadsAllFormats} {
+			expectPin(ignored, 0, 150)
+		}
 		responseOf[view.Dropped](s, http.MethodPost, view.PathUndoDrop+"/t")
 		s.Sleep(10 * time.Minute)
-		expectPin(onlyPacked, 0, 150, "")
+		expectPin("", 0, 150)
 	})
 }

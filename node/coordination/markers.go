@@ -13,7 +13,6 @@ import (
 	"github.com/firnlog/firn/broker/replica"
 	"github.com/firnlog/firn/broker/txn"
 	"github.com/firnlog/firn/broker/wire"
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 )
 
@@ -81,9 +80,8 @@ func (m markers) Write(ctx context.Context, list []txn.Marker) []error {
 
 // takesRecordTime reports whether a marker takes the timestamp of its producer's records, so that imported history
 // expires by its own time. Other applications may rely on markers to keep old records, as they do in Kafka.
-func (m markers) takesRecordTime(marker *txn.Marker) bool {
-	return marker.Imported && !kafka.IsInternalTopic(marker.Partition.Topic) &&
-		m.metadata.Image().Supports(feature.ImportMarkerTimes)
+func takesRecordTime(marker *txn.Marker) bool {
+	return marker.Imported && !kafka.IsInternalTopic(marker.Partition.Topic)
 }
 
 // writeHere writes the markers at the given indexes to local partitions.
@@ -95,7 +93,7 @@ func (m markers) writeHere(ctx context.Context, list []txn.Marker, indexes []int
 			TopicPartition: marker.Partition,
 			ProducerID:     marker.Producer.ID, ProducerEpoch: marker.Producer.Epoch,
 			Type: marker.Type, CoordinatorEpoch: int32(marker.CoordinatorEpoch),
-			TransactionVersion: int8(marker.Version), RecordTime: m.takesRecordTime(marker),
+			TransactionVersion: int8(marker.Version), RecordTime: takesRecordTime(marker),
 		}
 	}
 	for n, err := range m.partitions.WriteMarkers(ctx, converted, markerTimeout) {
@@ -114,7 +112,7 @@ func (m markers) send(ctx context.Context, leader kafka.BrokerID, list []txn.Mar
 		marker.ProducerID, marker.ProducerEpoch = list[i].Producer.ID, list[i].Producer.Epoch
 		marker.Committed = list[i].Type == record.Commit
 		marker.CoordinatorEpoch, marker.TransactionVersion = int32(list[i].CoordinatorEpoch), int8(list[i].Version)
-		if m.takesRecordTime(&list[i]) {
+		if takesRecordTime(&list[i]) {
 			wire.SetRecordTime(&marker.UnknownTags)
 		}
 		topic := kmsg.NewWriteTxnMarkersRequestMarkerTopic()

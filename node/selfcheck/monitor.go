@@ -9,7 +9,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/retry"
 	"github.com/firnlog/firn/internal/stall"
@@ -23,8 +22,6 @@ type Metadata interface {
 	// LeaderHeard returns when this node last heard from the quorum's leader, as raft's LastContact reports it. It is
 	// meaningful only while this node is not the leader.
 	LeaderHeard() time.Time
-	// QuorumWorksWithout reports whether this node's metadata disk is stalled while another node leads the quorum.
-	QuorumWorksWithout() bool
 	SetUnhealthy(sick bool)
 }
 
@@ -186,9 +183,7 @@ func (m *Monitor) Sickness() (image.Sickness, error) {
 func (m *Monitor) Isolated() bool { return m.findings().isolated }
 
 // Ready returns an error if the node should not receive traffic. A broker with an unhealthy disk stays ready until the
-// controller reports that other brokers can replace it, so that a load balancer keeps at least one broker. Below
-// feature level 2 the controller does not report that, and the broker becomes unready only if its metadata disk is
-// stalled while another node leads the quorum.
+// controller reports that other brokers can replace it, so that a load balancer keeps at least one broker.
 func (m *Monitor) Ready() error {
 	found, img := m.findings(), m.options.Metadata.Latest()
 	sickness, cause := found.disk()
@@ -206,8 +201,6 @@ func (m *Monitor) Ready() error {
 		return nil
 	case found.verdict.Sickness != image.Healthy && !found.verdict.Needed:
 	case !m.options.IsBroker && img.Controller != m.options.NodeID:
-	case sickness == image.SlowDisk && !img.Supports(feature.BrokerStatus) &&
-		m.options.Metadata.QuorumWorksWithout():
 	default:
 		return nil
 	}

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/metastore/controller"
 	"github.com/firnlog/firn/metastore/image"
 )
@@ -27,9 +26,6 @@ type reporter struct {
 
 func (r *reporter) report(ctx context.Context) {
 	img, found := r.options.Metadata.Latest(), r.findings()
-	if !img.Supports(feature.BrokerStatus) {
-		return
-	}
 	status := controller.Status{ID: r.options.NodeID, Epoch: r.options.BrokerEpoch(), Unreachable: found.unreachable}
 	status.Sickness, _ = found.disk()
 	status.Silent = r.silentPeers(&found)

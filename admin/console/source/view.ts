@@ -788,9 +788,7 @@ export type Packing = {
   silent: number[];
 };
 export const PathPins = "/api/v1/pins";
-export const FormatPacked = "packed";
-export const FormatHidden = "hidden";
-export const FormatAttached = "attached";
+export const ReadsAllFormats = "?formats=packed,hidden,attached";
 
 export type PinRequest = {
   topic: string;

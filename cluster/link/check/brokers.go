@@ -11,7 +11,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/firnlog/firn/cluster/link/source"
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/rpc"
 	"github.com/firnlog/firn/metastore/image"
@@ -93,9 +92,6 @@ func (c *Checker) reach(ctx context.Context, link source.Link) error {
 // checkBrokers probes the source connection, producer ids and free disk space of every broker in this cluster, since
 // each broker copies the partitions that it leads.
 func (r *run) checkBrokers(ctx context.Context, ranges []int64) {
-	if !r.image.Supports(feature.ClusterLinks) {
-		return // checkOptions has reported this, and older brokers do not know the RPC
-	}
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout+5*time.Second)
 	defer cancel()
 	request := probeRequest{

@@ -11,11 +11,9 @@ import (
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/cluster/link"
 	"github.com/firnlog/firn/cluster/link/source"
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/rpc"
 	"github.com/firnlog/firn/internal/settings"
-	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 )
 
@@ -73,10 +71,6 @@ func (c *Checker) Run(ctx context.Context, l *image.Link) Report {
 
 // checkOptions reports whether the link is valid enough to contact its source.
 func (r *run) checkOptions() bool {
-	level := r.image.FeatureLevel(command.Feature)
-	if err := command.NeedLevel("a cluster link", feature.ClusterLinks, level); err != nil {
-		r.add(kind{Error, "feature-level", "The link cannot be created yet", ""}.because(err))
-	}
 	var err error
 	if r.selection, err = link.Select(r.link); r.link.SourceCluster == "" {
 		err = r.Links.Validate(r.link)

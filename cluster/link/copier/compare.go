@@ -11,7 +11,6 @@ import (
 	"github.com/firnlog/firn/cluster/link"
 	"github.com/firnlog/firn/cluster/link/source"
 	"github.com/firnlog/firn/internal/epochs"
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/image"
 )
@@ -219,9 +218,6 @@ func (c *comparison) prepareGap(ctx context.Context) error {
 	case c.Forbids(image.FollowDeletion):
 		return stopf(image.StopGap, "the source deleted offsets %d to %d before they were copied, so the outcome of the "+
 			"transaction of producer %d at offset %d is unknown", end, c.start-1, open[0].ProducerID, open[0].FirstOffset)
-	case c.HiddenEnd() > 0 && !c.task.options.Metadata.Image().Supports(feature.LinkGaps):
-		return fmt.Errorf("the source deleted offsets %d to %d during a transaction, so the hidden records before them "+
-			"must expire first: run `firn undo drop %s`, or raise the feature level", end, c.start-1, c.TopicPartition().Topic)
 	}
 	return c.DropBelow(ctx, end)
 }

@@ -13,7 +13,7 @@ import (
 const Feature = "firn.version"
 
 // ErrNoFeatureLevel is returned if a broker does not list firn.version among its supported features.
-var ErrNoFeatureLevel = errors.New("the broker has no " + Feature + ": it is not firn, or older than release 0.2")
+var ErrNoFeatureLevel = errors.New("the broker has no " + Feature + ": it is not firn")
 
 // FeatureLevel asks one broker for the cluster's current feature level, and for the highest level that the broker
 // supports.

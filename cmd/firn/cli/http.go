@@ -70,12 +70,11 @@ func (f *HTTPFlag) Named() bool {
 // Find discovers the HTTP listener through the session's brokers, unless an address is configured. It returns an error
 // if it finds none, because the default address could belong to another cluster.
 func (f *HTTPFlag) Find(client *Session) error {
-	cfg, err := f.config.load()
-	if err != nil || f.Named() {
+	if _, err := f.config.load(); err != nil || f.Named() {
 		return err
 	}
 	if f.found == nil {
-		found, err := findListener(client, cfg)
+		found, err := findListener(client)
 		f.found, f.missed = &found, err
 	}
 	return f.missed

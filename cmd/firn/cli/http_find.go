@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -48,11 +47,11 @@ func (l *foundListener) client(cfg *clientconfig.Config) httpapi.Client {
 
 // findListener asks the bootstrap brokers, and then the discovered brokers, for an HTTP listener. found.cluster may be
 // set even on error.
-func findListener(client *Session, cfg *clientconfig.Config) (found foundListener, err error) {
+func findListener(client *Session) (found foundListener, err error) {
 	brokers := append(client.SeedBrokers(), client.DiscoveredBrokers()...)
 	var problem error
 	for _, broker := range brokers[:min(len(brokers), maxAskedForHTTP)] {
-		told, answered := askForListener(client, broker, cfg)
+		told, answered := askForListener(client, broker)
 		switch {
 		case told.Address != "":
 			return told, nil
@@ -66,9 +65,7 @@ func findListener(client *Session, cfg *clientconfig.Config) (found foundListene
 	return found, cmp.Or(context.Cause(client.Ctx), problem, errNoListener)
 }
 
-func askForListener(client *Session, broker *kgo.Broker, cfg *clientconfig.Config) (
-	told foundListener, answered bool,
-) {
+func askForListener(client *Session, broker *kgo.Broker) (told foundListener, answered bool) {
 	ctx, cancel := context.WithTimeout(client.Ctx, discoveryTimeout)
 	defer cancel()
 	response, err := httpaddr.Request().RequestWith(ctx, broker)
@@ -76,25 +73,7 @@ func askForListener(client *Session, broker *kgo.Broker, cfg *clientconfig.Confi
 		return told, false
 	}
 	told.cluster = response.ClusterID
-	var knows bool
-	if told.Place, knows = httpaddr.PlaceFrom(response); knows || len(response.Brokers) == 0 {
-		told.local = client.ends.sameMachine(told.Place)
-		return told, true
-	}
-	// Older releases expose the address only as a broker setting, which needs the DescribeConfigs permission.
-	first := response.Brokers[0]
-	described, _ := client.Admin.DescribeBrokerConfigs(ctx, first.NodeID)
-	for _, resource := range described {
-		for _, setting := range resource.Configs {
-			switch value := setting.MaybeValue(); setting.Key {
-			case "firn.http.listener":
-				if _, port, err := net.SplitHostPort(value); err == nil && port != "0" {
-					told.Address = net.JoinHostPort(first.Host, port)
-				}
-			case "firn.http.security.listener":
-				told.TLS = value != "" && cfg.TLS != nil
-			}
-		}
-	}
+	told.Place, _ = httpaddr.PlaceFrom(response)
+	told.local = client.ends.sameMachine(told.Place)
 	return told, true
 }

@@ -48,7 +48,7 @@ func (f *HTTPFlag) ClientOfSeed(session *Session) (httpapi.Client, error) {
 	if err != nil {
 		return httpapi.Client{}, err
 	}
-	told, _ := askForListener(session, session.SeedBrokers()[0], cfg)
+	told, _ := askForListener(session, session.SeedBrokers()[0])
 	if told.Address == "" {
 		return httpapi.Client{}, errors.New(cmp.Or(told.Problem, "the broker did not advertise an HTTP listener"))
 	}

@@ -9,9 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// ErrNoShareGroups means that the cluster does not serve share groups.
-var ErrNoShareGroups = errors.New("share groups require feature level 7: upgrade all nodes, then run " +
-	"`firn cluster feature-level -b HOST:PORT --raise 7`")
+// ErrNoShareGroups means that the cluster does not serve share groups, as with older versions of Apache Kafka.
+var ErrNoShareGroups = errors.New("the cluster does not support share groups")
 
 // CheckShareGroups returns an error unless the cluster serves share groups.
 func CheckShareGroups(client *Session) error {

@@ -38,7 +38,7 @@ func Command() *cobra.Command {
 		Long: "Remove records from a tiered topic: from the bucket and its object versions, all replicas and caches,\n" +
 			"and the topic's table. Other records keep their offsets. There is no prompt and no undo.\n" +
 			"The command returns when the order is stored. With --dry-run or --wait, the exit status is 1 if no\n" +
-			"record matches. Requires feature level 6.\n\n" +
+			"record matches.\n\n" +
 			"In a compacted topic, --offsets first reads the partitions, and is refused if it would make an older\n" +
 			"value of a key current again.",
 		Example: "  firn erase orders --keys customers.txt --dry-run\n  firn erase orders --keys customers.txt --wait",

@@ -36,7 +36,7 @@ var (
 	// ErrNotThere is returned, wrapped, if nothing listens at the address.
 	ErrNotThere = errors.New("connection refused")
 	// ErrNoRoute is returned, wrapped, by Fetch if the node does not serve the path.
-	ErrNoRoute = errors.New("the node does not serve this route, perhaps because it runs an older release")
+	ErrNoRoute = errors.New("the node does not serve this route")
 
 	errWantsTLS = errors.New("it requires TLS")
 )

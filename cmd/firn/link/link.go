@@ -20,7 +20,7 @@ func Command() *cobra.Command {
 			"run check, create, status and promote, in that order: see docs/guides/migrate.md.\n\n" +
 			"-b, --http and --command-config refer to the firn cluster. Its nodes connect to the source, with the\n" +
 			"client properties in NAME.properties in their firn.link.config.dir, or in firn.link.NAME.config.\n\n" +
-			"Links require feature level 8. status requires Describe on the cluster, and the others Alter.",
+			"status requires Describe on the cluster, and the others Alter.",
 	}, checkCommand(), createCommand(), statusCommand(), promoteCommand(), pauseCommand(), resumeCommand(),
 		deleteCommand(), usersCommand())
 }

@@ -57,14 +57,14 @@ func RestoreCommand() *cobra.Command {
 			"still missing, or that state is more than a minute behind later writes, it changes nothing, exits\n" +
 			"with 1, and shows what --at, --allow-damaged and --skip-backup would each lose.\n\n" +
 			"`firn serve` with the same settings then runs a new cluster, which takes ownership of the old\n" +
-			"cluster's objects. Make sure that the old cluster is permanently stopped. From feature level 10,\n" +
-			"the restore refuses if one of its brokers responds.\n\n" +
+			"cluster's objects. Make sure that the old cluster is permanently stopped. The restore refuses\n" +
+			"if one of its brokers responds.\n\n" +
 			"Directories that contain data are rejected, except with --topic, which adds topics to a stopped\n" +
 			"node. Restore a cluster on one node only; the others join it with empty directories. If the\n" +
 			"restore is interrupted, run the same command again.\n\n" +
-			"Records that were not uploaded are lost. From feature level 9 the report lists their offsets, and\n" +
-			"new records get higher ones. A committed offset beyond the uploaded records is moved back and\n" +
-			"listed. Topics without remote.storage.enable are restored empty.\n\n" +
+			"Records that were not uploaded are lost. The report lists their offsets, and new records get\n" +
+			"higher ones. A committed offset beyond the uploaded records is moved back and listed. Topics\n" +
+			"without remote.storage.enable are restored empty.\n\n" +
 			"Without the backup, partitions end at different times. A transaction may then be restored\n" +
 			"partially, and a group may be ahead of the results that it wrote. With --rewind-groups, groups\n" +
 			"process those records again.",

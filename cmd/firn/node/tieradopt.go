@@ -33,7 +33,7 @@ func TierAdoptCommand() *cobra.Command {
 			"With it, the controller takes the store over at its next check. No remote segment is deleted.\n\n" +
 			"--take-back instead undoes a `firn restore` whose cluster has never started: it deletes the claim and\n" +
 			"the new cluster's objects, and abandons the segments that the restore made of the backup. The old\n" +
-			"cluster may keep running. Requires feature level 10.",
+			"cluster may keep running.",
 		Example: "  firn tier adopt --config server.properties\n" +
 			"  firn tier adopt --data-dir /var/lib/firn --set firn.object.store=s3://bucket/prefix --execute\n" +
 			"  firn tier adopt --config server.properties --take-back SUCCESSOR --execute",

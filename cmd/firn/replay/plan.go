@@ -104,7 +104,7 @@ func nameOf(flags *pflag.FlagSet, source string, sourceID, targetID [16]byte) st
 	}, slices.Sorted(slices.Values(headers))...) {
 		fmt.Fprintf(digest, "%x\n", line)
 	}
-	// Newer flags count only if they are given, so that replays begun by earlier releases keep their names.
+	// The other flags count only if they are given, so that the stored name of a replay without them does not change.
 	exact, _ := flags.GetStringArray("header")
 	for _, header := range slices.Sorted(slices.Values(exact)) {
 		fmt.Fprintf(digest, "header %x\n", header)

@@ -24,7 +24,7 @@ func attachCommand() *cobra.Command {
 			"cluster's firn.object.store. Every node reads it with its own credentials and never writes to it.\n" +
 			"The source's schemas are always attached. `firn tier status` shows the attachments. Attaching\n" +
 			"the same cluster again replaces its URL and --topics.\n\n" +
-			"It requires feature level 6, and Alter on the cluster.",
+			"It requires Alter on the cluster.",
 		Example: "  firn tier attach s3://bucket/prefix\n" +
 			"  firn tier attach s3://bucket/prefix --topics 'orders|payments.*' --prefix eu.",
 		Args: cli.Takes(cobra.ExactArgs(1)),

@@ -21,7 +21,7 @@ func dropCommand() *cobra.Command {
 		Short: "Give up the records for which the disabling of tiered storage waits",
 		Long: "Delete and list the oldest records of a topic with remote.storage.enable=false, also of a compacted one:\n" +
 			"those that are only in the bucket, and those that a replica lacks if min.insync.replicas forbids\n" +
-			"re-replicating it. They are hidden first, like other deleted records. Requires feature level 9.",
+			"re-replicating it. They are hidden first, like other deleted records.",
 		Example: "  firn tier drop events --dry-run",
 		Args:    cli.Takes(cobra.ExactArgs(1)),
 	}

@@ -7,7 +7,6 @@ import (
 	"io"
 	"iter"
 	"net/url"
-	"slices"
 	"strconv"
 	"time"
 
@@ -61,11 +60,7 @@ func objectPages(ctx context.Context, server *cli.HTTPFlag, topic string, partit
 				yield(nil, err)
 				return
 			}
-			// Filter here too, because release 0.5 ignores the partition parameter.
-			entries := slices.DeleteFunc(page.Entries, func(entry view.TierEntry) bool {
-				return len(partitions) > 0 && !slices.Contains(partitions, entry.Partition)
-			})
-			if !yield(&tierObjects{page.Topic, page.TopicID, entries}, nil) || page.Next == "" {
+			if !yield(&tierObjects{page.Topic, page.TopicID, page.Entries}, nil) || page.Next == "" {
 				return
 			}
 			id = page.TopicID

@@ -28,8 +28,7 @@ func packCommand() *cobra.Command {
 		Short: "Compress the existing remote segments of a topic",
 		Long: "Estimate the saving from samples, and then rewrite the topic's plain objects as packed ones. Clients\n" +
 			"get the same records. The leaders do the work in the background; if you interrupt the command, they\n" +
-			"continue. Running it again skips the objects that are packed. Requires feature level 3, except for\n" +
-			"--dry-run.",
+			"continue. Running it again skips the objects that are packed.",
 		Args: cli.Takes(cobra.ExactArgs(1)),
 	}
 	server := cli.AddHTTPFlag(cmd)

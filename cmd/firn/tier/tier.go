@@ -156,7 +156,7 @@ func (s *tierStatus) localRange(p view.TierPartition) string {
 	case p.Attached && p.Leader >= 0:
 		return "attached"
 	case p.LocalStart >= 0:
-		return fmt.Sprintf("%d–%d", p.LocalStart, max(p.LogEnd, p.HighWatermark))
+		return fmt.Sprintf("%d–%d", p.LocalStart, p.LogEnd)
 	case p.Leader >= 0 && p.Leader != s.Broker:
 		return fmt.Sprint("on broker ", p.Leader)
 	}

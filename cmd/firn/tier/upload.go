@@ -116,9 +116,8 @@ func uploadTargets(ctx context.Context, server *cli.HTTPFlag, status *view.TierS
 			if p.HighWatermark < 0 {
 				return nil, errNoOffsets
 			}
-			// Take the higher offset: a new leader's high watermark may be below committed records, and an older release reports
-			// no log end offset.
-			targets = append(targets, upload{Topic: topic, Partition: p.Partition, Target: max(p.LogEnd, p.HighWatermark)})
+			// Take the log end offset, because a new leader's high watermark may be below committed records.
+			targets = append(targets, upload{Topic: topic, Partition: p.Partition, Target: p.LogEnd})
 		}
 	}
 	if len(targets) == 0 {

@@ -24,7 +24,7 @@ func TestUploadWaitsForLeadersAndSealsOnce(t *testing.T) {
 			json.NewEncoder(w).Encode(view.Topic{Partitions: make([]view.TopicPartition, 2)})
 			return
 		}
-		partitions := []view.TierPartition{{Topic: "t"}, {Topic: "t", Partition: 1, HighWatermark: 7}}
+		partitions := []view.TierPartition{{Topic: "t"}, {Topic: "t", Partition: 1, HighWatermark: 5, LogEnd: 7}}
 		switch reads.Add(1) {
 		case 1:
 			partitions = partitions[:1]

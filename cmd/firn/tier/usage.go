@@ -148,10 +148,10 @@ func (u *clusterUsage) WriteText(w io.Writer) error {
 	return err
 }
 
-// writeBill itemizes the total. Without prices, or with a node of an older release, it shows only the requests.
+// writeBill itemizes the total. Without prices, it shows only the requests.
 func (u *clusterUsage) writeBill(w io.Writer) {
-	money := func(amount float64) string { return cli.Money(amount, u.Prices.Currency) }
 	if b := u.Bill; b != nil {
+		money := func(amount float64) string { return cli.Money(amount, u.Prices.Currency) }
 		fmt.Fprintf(w, "The total is the whole bill for a month:\n"+
 			"  storage: %s for %s, including the backup and deleted topics\n"+
 			"  requests: %s for %.0f writes and %.0f reads, at the nodes' rate since startup\n"+
@@ -159,13 +159,8 @@ func (u *clusterUsage) writeBill(w io.Writer) {
 			money(b.Storage), human.Bytes(b.Bytes), money(b.Requests), b.Writes, b.Reads, money(b.MinimumTime))
 		return
 	}
-	fmt.Fprintf(w, "At their rate since startup, the brokers send %.0f write and %.0f read requests a month",
-		u.Requests.Writes, u.Requests.Reads)
-	if u.Prices != nil {
-		fmt.Fprintf(w, ", for %s.\n", money(u.Requests.Cost))
-	} else {
-		fmt.Fprintln(w, ".\nSet firn.console.prices to see costs.")
-	}
+	fmt.Fprintf(w, "At their rate since startup, the brokers send %.0f write and %.0f read requests a month.\n"+
+		"Set firn.console.prices to see costs.\n", u.Requests.Writes, u.Requests.Reads)
 }
 
 func (u *topicUsage) WriteText(w io.Writer) error {

@@ -12,14 +12,10 @@ func TestUsageTotalIsTheWholeBill(t *testing.T) {
 	usage := clusterUsage{
 		Total: view.HistoryUse{Cost: 1.5}, Prices: &view.Prices{Currency: "USD"}, Requests: view.StoreRequests{Cost: 2},
 	}
-	for bill, want := range map[*view.Bill]string{
-		{Storage: 1, Requests: 2, MinimumTime: 4, Total: 7}: `(?s)\(total\).* 7.00 USD\n.*storage: 1.00 USD.*requests: 2.00 USD.*times: 4.00 USD`,
-		nil: `(?s)\(total\).* 1.50 USD\n.*requests a month, for 2.00 USD`, // a node of an older release
-	} {
-		var text strings.Builder
-		usage.Bill = bill
-		if err := usage.WriteText(&text); err != nil || !regexp.MustCompile(want).MatchString(text.String()) {
-			t.Errorf("%v, printed:\n%s", err, &text)
-		}
+	usage.Bill = &view.Bill{Storage: 1, Requests: 2, MinimumTime: 4, Total: 7}
+	const want = `(?s)\(total\).* 7.00 USD\n.*storage: 1.00 USD.*requests: 2.00 USD.*times: 4.00 USD`
+	var text strings.Builder
+	if err := usage.WriteText(&text); err != nil || !regexp.MustCompile(want).MatchString(text.String()) {
+		t.Errorf("%v, printed:\n%s", err, &text)
 	}
 }

@@ -181,9 +181,6 @@ func garbageCommand() *cobra.Command {
 		if err := ask(cmd.Context(), path, &found); err != nil {
 			return nil, err
 		}
-		if *waive && !found.WithoutCheckpoint {
-			return nil, errors.New("this node or the controller does not support --without-checkpoint: upgrade them")
-		}
 		if found.Error != "" {
 			return &found, fmt.Errorf("the last garbage collection failed and will be retried: %s", found.Error)
 		}

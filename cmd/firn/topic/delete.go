@@ -20,8 +20,8 @@ func deleteCommand() *cobra.Command {
 		Use:   "delete NAME…",
 		Short: "Delete topics, including their remote segments",
 		Long: "Delete topics, including their remote segments. The output says whether, and until when,\n" +
-			"`firn undo topic` can bring a topic back. That needs tiered storage on the topic, feature level 3,\n" +
-			"and a firn.undo.ms above 0 or --keep-objects.",
+			"`firn undo topic` can bring a topic back. That needs tiered storage on the topic, and a\n" +
+			"firn.undo.ms above 0 or --keep-objects.",
 		Args: cli.Takes(cobra.MinimumNArgs(1)),
 	}
 	keep := cmd.Flags().Bool("keep-objects", false, "keep the topics' objects in the bucket (firn.remote.delete=false)")

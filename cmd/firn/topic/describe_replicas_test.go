@@ -41,7 +41,7 @@ func TestFollowersAreShownWithTheirLagAndMoves(t *testing.T) {
 func TestLagIsMeasuredAgainstTheLeadersLog(t *testing.T) {
 	topic := topicDescription{Topic: "t", Replicas: 3, Partitions: []partitionDescription{
 		{Partition: 0, Leader: 1, Replicas: []int32{1, 2, 3}, ISR: []int32{1, 2, 3}, End: new(int64(100))},
-		{Partition: 1, Leader: 2, Replicas: []int32{2, 1}, ISR: []int32{2, 1}, End: new(int64(7))}, // an older broker
+		{Partition: 1, Leader: 2, Replicas: []int32{2, 1}, ISR: []int32{2, 1}, End: new(int64(7))}, // its leader does not report its followers
 	}}
 	replicaFacts{
 		ends: map[replicaKey]int64{{"t", 0, 2}: 100, {"t", 1, 1}: 7},

@@ -185,17 +185,22 @@ func (u undoOutlook) text(how string) string {
 
 // undoCheck lazily reads and caches the cluster state that decides whether an undo is possible.
 type undoCheck struct {
-	limit func() (string, bool) // returns the brokers' default of firn.undo.ms, or false if it cannot be read
+	isKafka func() bool
+	limit   func() (string, bool) // returns the brokers' default of firn.undo.ms, or false if it cannot be read
 }
 
 func newUndoCheck(client *cli.Session) undoCheck {
 	return undoCheck{
+		isKafka: sync.OnceValue(func() bool {
+			_, _, err := client.FeatureLevel(client)
+			return errors.Is(err, cli.ErrNoFeatureLevel)
+		}),
 		limit: sync.OnceValues(func() (string, bool) { return anyBrokerSetting(client, settings.DefaultUndoMs) }),
 	}
 }
 
 func (u undoCheck) possible(topic string, overrides map[string]string) undoOutlook {
-	if !settings.IsTiered(overrides) {
+	if !settings.IsTiered(overrides) || u.isKafka() {
 		return undoImpossible
 	}
 	known := true

@@ -26,10 +26,7 @@ type (
 )
 
 func (l *list) WriteText(w io.Writer) error {
-	switch {
-	case l.Off != "":
-		return line(w, "Nothing is kept: %s.", l.Off)
-	case len(l.Topics)+len(l.Records) == 0:
+	if len(l.Topics)+len(l.Records) == 0 {
 		return line(w, "There are no deleted topics or hidden records to bring back.")
 	}
 	var rows [][]string

@@ -16,8 +16,7 @@ func Command() *cobra.Command {
 	return cli.CommandGroup(&cobra.Command{
 		Use:   "undo",
 		Short: "Bring back deleted topics and removed records",
-		Long: "Bring back tiered topics that were deleted, and records that retention or DeleteRecords removed.\n" +
-			"Requires feature level 3.",
+		Long:  "Bring back tiered topics that were deleted, and records that retention or DeleteRecords removed.",
 	}, listCommand(), topicCommand(), recordsCommand(), dropCommand())
 }
 

@@ -185,8 +185,7 @@ function Seal({ topic }: { topic: string }) {
 function Pin({ topic }: { topic: string }) {
   const act = async ({ hours }: Values) => {
     const body: view.PinRequest = { topic, lease_ms: Number(hours) * hourMs };
-    const formats = [view.FormatPacked, view.FormatHidden].join(); // the console does not read the objects
-    const pin = await call<view.Pin>("POST", address(view.PathPins, [], { formats }), { body });
+    const pin = await call<view.Pin>("POST", view.PathPins, { body });
     return { done: `Pinned the objects of ${topic} for ${duration(pin.lease_ms)}.` };
   };
   return (

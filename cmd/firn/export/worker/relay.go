@@ -28,7 +28,7 @@ const relayHost = "broker"
 func newClient(ctx context.Context, node *duplex.Conn) (*kgo.Client, error) {
 	return kgo.NewClient(
 		kgo.SeedBrokers(relayHost), kgo.DisableClientMetrics(),
-		kgo.MaxVersions(kversion.V3_9_0()), // supported by every node at feature level 4
+		kgo.MaxVersions(kversion.V3_9_0()), // supported by every node
 		kgo.Dialer(func(_ context.Context, _, address string) (net.Conn, error) {
 			_, port, _ := net.SplitHostPort(address)
 			broker, err := strconv.ParseInt(port, 10, 32)
