@@ -195,7 +195,7 @@ func (s *Store) greeting() greeting {
 		said.listed = append(said.listed, command.Voter(voter))
 	}
 	if !s.isEmpty() {
-		said.cluster = s.self().Cluster
+		said.cluster, said.level = s.self().Cluster, highestLevel(s.options.Cluster.Features)
 		for _, voter := range s.voters() {
 			said.wanted = append(said.wanted, command.Voter(voter))
 		}

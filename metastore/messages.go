@@ -5,7 +5,6 @@ import (
 	"fmt"
 
 	"github.com/firnlog/firn/internal/buildinfo"
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/quorum"
@@ -28,7 +27,8 @@ const (
 
 	messageVersion = 1
 	// greetingWithLevel is the version of a greeting that ends with the initial feature level. A node sends it only if the
-	// request's first byte is at least this value. Older releases ignore that byte and send version 1.
+	// request's first byte is at least this value. A node that waits for the upgrade may meet peers that know only
+	// version 1.
 	greetingWithLevel = 2
 )
 
@@ -39,7 +39,8 @@ type greeting struct {
 	listed  []command.Voter
 	wanted  []command.Voter
 	leader  kafka.BrokerID // the quorum leader, or kafka.NoBroker if the node knows none
-	// level is the node's Cluster.InitialLevel. It is 1 for older releases, which do not send it.
+	// level is the node's Cluster.InitialLevel or, once it has metadata, the highest level that it supports. It is 1 in a
+	// version 1 greeting, which lacks it.
 	level int16
 }
 
@@ -69,7 +70,7 @@ func parseGreeting(data []byte) (greeting, error) {
 	return parseMessage("the greeting", data, func(c *command.Cursor) greeting {
 		said := greeting{
 			cluster: c.UUID(), owner: c.UUID(), listed: c.Voters(), wanted: c.Voters(), leader: c.Broker(),
-			level: feature.Cluster,
+			level: 1,
 		}
 		if withLevel {
 			said.level = c.Int16()

@@ -9,11 +9,12 @@ const (
 	NewestLevel = command.Level12
 )
 
-// Features returns the features that this release supports, with their ranges of levels.
+// Features returns the features that this release supports, with their ranges of levels. The range starts at 0,
+// although a node serves only from feature.Lowest: an older leader would otherwise reject the reports of a waiting node.
 func Features() []command.FeatureRange { return FeaturesUpTo(NewestLevel) }
 
-// FeaturesUpTo is like Features, but with level as the highest supported feature level. Tests use it to simulate an
-// older release.
+// FeaturesUpTo is like Features, but with level as the highest supported feature level. Tests use it to simulate
+// another release.
 func FeaturesUpTo(level int16) []command.FeatureRange {
 	return []command.FeatureRange{{Name: Feature, Min: 0, Max: level}}
 }

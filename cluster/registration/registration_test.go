@@ -80,7 +80,8 @@ func (c *cluster) start(id kafka.BrokerID) *node {
 	}))
 	if len(c.voters) > 0 {
 		options.Cluster = &metastore.Cluster{
-			Features: Features(), Voters: c.voters, Network: host, Listener: must(host.Listen(c.t.Context(), ":9093")),
+			Features: Features(), InitialLevel: NewestLevel, Voters: c.voters, Network: host,
+			Listener: must(host.Listen(c.t.Context(), ":9093")),
 		}
 	}
 	n.store = must(metastore.Open(options))
@@ -199,7 +200,7 @@ func (c *cluster) controller() *node {
 	return nil
 }
 
-// A node alone is registered as the first release reads it, and says nothing more as long as nothing changes.
+// A node alone is registered without features, and says nothing more as long as nothing changes.
 func TestANodeAloneIsRegisteredAsEver(t *testing.T) {
 	inCluster(t, 0, func(t *testing.T, c *cluster) {
 		n := c.start(1)
@@ -207,8 +208,8 @@ func TestANodeAloneIsRegisteredAsEver(t *testing.T) {
 		before := n.store.Image()
 		time.Sleep(time.Hour)
 		after := n.store.Image()
-		if after.Index != before.Index || after.FeatureLevel(Feature) != 0 || len(after.Brokers[0].Features) != 0 {
-			t.Errorf("index %d, then %d; level %d; %+v", before.Index, after.Index, after.FeatureLevel(Feature), after.Brokers[0])
+		if after.Index != before.Index || len(after.Brokers[0].Features) != 0 {
+			t.Errorf("index %d, then %d; %+v", before.Index, after.Index, after.Brokers[0])
 		}
 		n.member.Changed()
 		synctest.Wait()
@@ -222,7 +223,7 @@ func TestBrokersOfAClusterComeAndGo(t *testing.T) {
 	inCluster(t, 3, func(t *testing.T, c *cluster) {
 		c.startEach(1, 2, 3)
 		c.brokers(1, "1, 2, 3")
-		if level := c.nodes[1].store.Image().FeatureLevel(Feature); level != command.Level1 {
+		if level := c.nodes[1].store.Image().FeatureLevel(Feature); level != NewestLevel {
 			t.Errorf("a new cluster has level %d of %s", level, Feature)
 		}
 		lead := c.controller()
@@ -256,15 +257,15 @@ func TestBrokersOfAClusterComeAndGo(t *testing.T) {
 	})
 }
 
-// A node alone writes what the first release reads, which cannot say how many replicas a topic ought to have. Once others
-// join, the topics of its coordinators know.
+// A single node creates internal topics with one replica, and at level 0 it did not store how many they ought to have.
 func TestTheTopicsOfANodeThatGetsCompanyWantReplicas(t *testing.T) {
 	inCluster(t, 0, func(t *testing.T, c *cluster) {
 		n := c.start(1)
 		c.brokers(1, "1")
 		must(n.store.Propose(t.Context(), command.InitCluster{ClusterID: kafka.UUID{1}}))
+		must(n.store.Propose(t.Context(), command.SetFeatureLevel{Name: Feature, Level: NewestLevel}))
 		must(n.store.Propose(t.Context(), command.CreateTopics{Topics: []command.NewTopic{{
-			ID: kafka.UUID{9}, Name: kafka.GroupMetadataTopic, Internal: true, ReplicationFactor: 3,
+			ID: kafka.UUID{9}, Name: kafka.GroupMetadataTopic, Internal: true,
 			Partitions: []command.NewPartition{{Replicas: []kafka.BrokerID{1}, Directories: []kafka.UUID{n.directory}}},
 		}}}))
 		wanted := func() int {

@@ -92,7 +92,7 @@ func TestControllerCreatesTopicsWhileVoterOpensItsLogs(t *testing.T) {
 
 // The logs are open, and the registration waits for the log of a new replica.
 func TestControllerCreatesTopicsWhileRegisteringVoterHangs(t *testing.T) {
-	testbed.WithHangingDisks(t, 2, func(c *testbed.Cluster) {
+	testbed.WithHangingDisks(t, func(c *testbed.Cluster) {
 		c.Crash(machine.LoseNothing, 3)
 		c.Sleep(time.Minute)
 		c.CreateOn([]int{1, 2, 3}, "t", nil)
@@ -142,7 +142,7 @@ func TestControllerInIsolationDoesNotDecideHTTPRequests(t *testing.T) {
 		view.PathHistory + "/t/seal":                               http.MethodPost,
 		view.PathAttachments + "/0123456789abcdef0123456789abcdef": http.MethodDelete,
 	} {
-		testbed.WithHangingDisks(t, testbed.NewestLevel, func(c *testbed.Cluster) {
+		testbed.WithHangingDisks(t, func(c *testbed.Cluster) {
 			former := c.Controller()
 			c.Cut(former)
 			if status, body := c.HTTP(former, method, path, "{}"); status < http.StatusInternalServerError {
@@ -160,7 +160,7 @@ func TestRegistryLeaderInIsolationDoesNotAcknowledgeDeletedSchema(t *testing.T) 
 	}
 	testbed.InCluster(t, 1, 3, nil, func(c *testbed.Cluster) {
 		c.ServeRegistry(1, 2, 3)
-		c.BeginAt(testbed.NewestLevel, 1, 2, 3)
+		c.Begin(1, 2, 3)
 		c.RegistersAs(1, "s", 1)
 		c.AwaitInSync("_schemas")
 		former := int(c.Operator(1).Describe("_schemas").Partitions[0].Leader)

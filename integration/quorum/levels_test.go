@@ -15,21 +15,9 @@ import (
 	"github.com/firnlog/firn/cluster/registration"
 	"github.com/firnlog/firn/integration/machine"
 	"github.com/firnlog/firn/integration/testbed"
+	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/metastore/command"
 )
-
-func TestFeatureLevelEachRunsACluster(t *testing.T) {
-	for _, level := range []int16{command.Level1, command.Level2, command.Level3, command.Level8, testbed.NewestLevel} {
-		testbed.InCluster(t, 1, 3, nil, func(c *testbed.Cluster) {
-			c.BeginAt(level, 1, 2, 3)
-			c.Create(1, "events")
-			c.Restart(1, 2, 3)
-			if got := c.Level(2); got != level {
-				t.Errorf("level %d after a restart, want %d", got, level)
-			}
-		})
-	}
-}
 
 func TestFeatureLevelOfNewClusterIsHighestThatVotersSupport(t *testing.T) {
 	for name, test := range map[string]struct {
@@ -37,14 +25,13 @@ func TestFeatureLevelOfNewClusterIsHighestThatVotersSupport(t *testing.T) {
 		prepare func(c *testbed.Cluster)
 		want    int16
 	}{
-		"one node":            {1, func(*testbed.Cluster) {}, testbed.NewestLevel},
-		"three nodes":         {3, func(*testbed.Cluster) {}, testbed.NewestLevel},
-		"an older voter":      {3, func(c *testbed.Cluster) { c.Member(3).Features = testbed.LevelOneRelease() }, 1},
-		"an older founder":    {3, func(c *testbed.Cluster) { c.Member(1).Features = testbed.LevelOneRelease() }, 1},
-		"a newer founder":     {3, func(c *testbed.Cluster) { c.Member(1).Features = nextRelease() }, testbed.NewestLevel},
-		"set on one voter":    {3, func(c *testbed.Cluster) { c.Member(2).Settings = []string{"firn.initial.version=1"} }, 1},
-		"one node at level 0": {1, func(c *testbed.Cluster) { c.Settings = []string{"firn.initial.version=0"} }, 0},
-		"three at level 0":    {3, func(c *testbed.Cluster) { c.Settings = []string{"firn.initial.version=0"} }, 1},
+		"one node":         {1, func(*testbed.Cluster) {}, testbed.NewestLevel},
+		"three nodes":      {3, func(*testbed.Cluster) {}, testbed.NewestLevel},
+		"an older voter":   {3, func(c *testbed.Cluster) { c.Member(3).Features = testbed.PreviousRelease() }, feature.Lowest},
+		"an older founder": {3, func(c *testbed.Cluster) { c.Member(1).Features = testbed.PreviousRelease() }, feature.Lowest},
+		"a newer founder":  {3, func(c *testbed.Cluster) { c.Member(1).Features = nextRelease() }, testbed.NewestLevel},
+		"set on one voter": {3, func(c *testbed.Cluster) { c.Member(2).Settings = []string{"firn.initial.version=11"} }, feature.Lowest},
+		"set on one node":  {1, func(c *testbed.Cluster) { c.Settings = []string{"firn.initial.version=11"} }, feature.Lowest},
 	} {
 		t.Run(name, func(t *testing.T) {
 			testbed.InCluster(t, 1, test.voters, nil, func(c *testbed.Cluster) {
@@ -53,7 +40,7 @@ func TestFeatureLevelOfNewClusterIsHighestThatVotersSupport(t *testing.T) {
 				c.Create(1, "events")
 				c.Sleep(time.Second)
 				c.ExpectLevel(test.want)
-				c.Settings = nil // the setting matters at the first start only
+				c.Settings = []string{"firn.initial.version=3"} // a value that is left in the file has no effect
 				c.Restart(c.Voters...)
 				c.ExpectLevel(test.want)
 			})
@@ -61,26 +48,36 @@ func TestFeatureLevelOfNewClusterIsHighestThatVotersSupport(t *testing.T) {
 	}
 }
 
+func TestNoClusterIsCreatedBelowTheLowestLevel(t *testing.T) {
+	testbed.InCluster(t, 1, 1, []string{"firn.initial.version=10"}, func(c *testbed.Cluster) {
+		c.Start(1)
+		c.ExpectFailedStart(1, "firn.initial.version is 10", "feature levels 11 to 12")
+	})
+	testbed.InCluster(t, 1, 3, nil, func(c *testbed.Cluster) {
+		c.Member(3).Features = olderRelease()
+		c.Start(1, 2, 3)
+		c.ExpectWaiting(1, 30*time.Second, "node 3 offers only feature level 10", "upgrade that node")
+	})
+}
+
 func TestFeatureLevelMustBeSupportedByJoiningNode(t *testing.T) {
 	testbed.InCluster(t, 1, 1, nil, func(c *testbed.Cluster) {
 		c.Begin(1)
-		c.Member(2).Features = testbed.LevelOneRelease()
+		c.Member(2).Features = testbed.PreviousRelease()
 		c.Start(2)
-		c.ExpectWaiting(2, 30*time.Second, fmt.Sprintf("uses level %d of firn.version", testbed.NewestLevel), "supports 0 to 1")
+		c.ExpectWaiting(2, 30*time.Second, fmt.Sprintf("uses level %d of firn.version", testbed.NewestLevel), "supports 0 to 11")
 	})
-	for _, initial := range []int16{0, 1} {
-		testbed.InCluster(t, 1, 1, nil, func(c *testbed.Cluster) {
-			c.BeginAt(initial, 1)
-			c.Member(2).Features = testbed.LevelOneRelease()
-			c.Begin(2)
-			c.ExpectLevel(1)
-			c.UpdateLevel(1, testbed.NewestLevel, testbed.FeatureUpgrade, "broker 2 supports levels 0 to 1")
-			c.Members[2].Features = nil
-			c.Restart(2)
-			c.ExpectLevel(1)
-			c.RaiseLevel(testbed.NewestLevel)
-		})
-	}
+	testbed.InCluster(t, 1, 1, nil, func(c *testbed.Cluster) {
+		c.BeginAt(feature.Lowest, 1)
+		c.Member(2).Features = testbed.PreviousRelease()
+		c.Begin(2)
+		c.ExpectLevel(feature.Lowest)
+		c.UpdateLevel(1, testbed.NewestLevel, testbed.FeatureUpgrade, "broker 2 supports levels 0 to 11")
+		c.Members[2].Features = nil
+		c.Restart(2)
+		c.ExpectLevel(feature.Lowest)
+		c.RaiseLevel(testbed.NewestLevel)
+	})
 }
 
 // A single node at the newest level becomes a full member of the cluster that grows from it.
@@ -114,7 +111,7 @@ func TestFeatureLevelSurvivesRestore(t *testing.T) {
 	for _, test := range []struct {
 		voters int
 		level  int16
-	}{{1, 0}, {1, 2}, {1, 3}, {3, 1}, {3, 2}, {3, 3}} {
+	}{{1, feature.Lowest}, {1, testbed.NewestLevel}, {3, feature.Lowest}, {3, testbed.NewestLevel}} {
 		testbed.InCluster(t, 1, test.voters, nil, func(c *testbed.Cluster) {
 			c.BeginAt(test.level, c.Voters...)
 			c.CreateTopic("events", 1, testbed.Tiered(nil))
@@ -122,7 +119,7 @@ func TestFeatureLevelSurvivesRestore(t *testing.T) {
 			c.Sleep(3 * time.Minute)
 			c.Crash(machine.LoseAllUnsynced, c.Voters...)
 			c.Wipe(c.Voters...)
-			c.Settings = []string{fmt.Sprint("firn.initial.version=", 3-test.level)} // which a restore ignores
+			c.Settings = []string{fmt.Sprint("firn.initial.version=", feature.Lowest+testbed.NewestLevel-test.level)} // which a restore ignores
 			restored := c.Restore(1, firn.RestoreOptions{}).Topics[0].Partitions[0].End
 			c.Begin(c.Voters...)
 			c.ExpectLevel(test.level)
@@ -144,7 +141,7 @@ func TestFeatureLevelPendingSafetyFixesAppearInHealth(t *testing.T) {
 				}
 			}
 		}
-		c.Member(3).Features = testbed.LevelOneRelease()
+		c.Member(3).Features = testbed.PreviousRelease()
 		c.Begin(1, 2, 3)
 		c.Sleep(5 * time.Second)
 		expect("Upgrade broker 3.")
@@ -152,23 +149,19 @@ func TestFeatureLevelPendingSafetyFixesAppearInHealth(t *testing.T) {
 		c.Restart(3)
 		c.Sleep(5 * time.Second)
 		expect(fmt.Sprint("all its brokers support level ", testbed.NewestLevel))
-		c.RaiseLevel(command.Level2)
-		expect("at feature level 2")
 		c.RaiseLevel(testbed.NewestLevel)
 		c.ExpectHealth(1)
 	})
 }
 
-// olderRelease knows nothing but what a single node has always written.
-func olderRelease() []command.FeatureRange {
-	return []command.FeatureRange{{Name: testbed.FeatureName}}
-}
+// olderRelease supports no level at which this release serves.
+func olderRelease() []command.FeatureRange { return registration.FeaturesUpTo(feature.Lowest - 1) }
 
 // A node of an older release is told that it is too old before it is sent anything that it cannot read.
 func TestFeatureLevelRejectsOlderRelease(t *testing.T) {
 	testbed.InCluster(t, 1, 3, nil, func(c *testbed.Cluster) {
-		c.BeginAt(command.Level1, 1, 2, 3)
-		rejection := []string{"uses level 1 of firn.version", "supports 0 to 0", "run another release on that node"}
+		c.BeginAt(feature.Lowest, 1, 2, 3)
+		rejection := []string{"uses level 11 of firn.version", "supports 0 to 10", "run another release on that node"}
 		c.Member(4).Features = olderRelease()
 		c.Start(4)
 		c.ExpectWaiting(4, 30*time.Second, rejection...)
@@ -183,37 +176,6 @@ func TestFeatureLevelRejectsOlderRelease(t *testing.T) {
 		c.Begin(3, 4)
 		c.Create(4, "events")
 		c.Agree()
-	})
-}
-
-// A single node at level 0 writes what older releases read, until it gets company. That may be of no older release.
-func TestFeatureLevelRisesWhenNodesJoin(t *testing.T) {
-	testbed.InCluster(t, 2, 3, nil, func(c *testbed.Cluster) {
-		c.Voters = []int{1}
-		c.BeginAt(0, 1)
-		c.Create(1, "alone")
-		c.Stop(1)
-		c.Voters = []int{1, 2, 3}
-		c.Begin(1)
-		c.Member(2).Features = olderRelease()
-		c.Start(2)
-		c.ExpectWaiting(2, 30*time.Second, "run another release on that node")
-		if level := c.Level(1); level != 0 {
-			t.Errorf("level %d, and nobody has joined", level)
-		}
-		c.Members[2].Features = nil
-		c.Begin(2, 3)
-		for _, id := range c.Running() {
-			if level := c.Level(id); level != 1 {
-				t.Errorf("node %d writes level %d", id, level)
-			}
-		}
-		c.Member(4).Features = olderRelease()
-		c.Start(4)
-		c.ExpectWaiting(4, 30*time.Second, "run another release on that node")
-		if !c.HasTopic(3, "alone") {
-			t.Error("the topic of the single node is gone")
-		}
 	})
 }
 
@@ -244,7 +206,7 @@ func TestFeatureLevelAllowsDowngradesUntilRaised(t *testing.T) {
 		replace(nextRelease(), 1, 2, 3)
 
 		c.UpdateLevel(2, testbed.NextLevel, testbed.FeatureUpgrade)
-		c.UpdateLevel(2, 1, testbed.FeatureDowngrade, "would become unreadable")
+		c.UpdateLevel(2, feature.Lowest, testbed.FeatureDowngrade, "would become unreadable")
 		load.During("t", func() { c.Stop(3) })
 		c.Members[3].Features = nil
 		c.Start(3)

@@ -216,7 +216,7 @@ func giveOtherMetadata(c *testbed.Cluster, id int) {
 
 func TestMetadataComparisonReportsDivergedNodeUntilReplaced(t *testing.T) {
 	testbed.InCluster(t, 1, 3, []string{"firn.tier.scrub.interval.ms=120000"}, func(c *testbed.Cluster) {
-		c.BeginAt(testbed.NewestLevel, 1, 2, 3)
+		c.Begin(1, 2, 3)
 		c.CreateReplicated("t", 1)
 		c.CreateOn([]int{3}, "single", map[string]string{"remote.storage.enable": "false"})
 		sent := c.ProduceBatches("single", 0, 0, 100)
@@ -244,7 +244,7 @@ func TestMetadataComparisonReportsDivergedNodeUntilReplaced(t *testing.T) {
 
 func TestMetadataIsEqualAfterRecoveryAndRestore(t *testing.T) {
 	testbed.InCluster(t, 1, 3, nil, func(c *testbed.Cluster) {
-		c.BeginAt(testbed.NewestLevel, 1, 2, 3)
+		c.Begin(1, 2, 3)
 		c.CreateOn([]int{1, 2, 3}, "t", testbed.Tiered(nil))
 		c.ProduceBatches("t", 0, 0, 200)
 		c.Sleep(3 * time.Minute)
@@ -267,7 +267,7 @@ func TestMetadataIsEqualAfterRecoveryAndRestore(t *testing.T) {
 
 func TestMetadataDifferenceStaysReportedWhileNodeIsDown(t *testing.T) {
 	testbed.InCluster(t, 1, 3, nil, func(c *testbed.Cluster) {
-		c.BeginAt(testbed.NewestLevel, 1, 2, 3)
+		c.Begin(1, 2, 3)
 		c.Stop(3)
 		giveOtherMetadata(c, 3)
 		c.Begin(3)

@@ -23,22 +23,18 @@ func topicsWithGaps(report *firn.RecoverReport) string {
 
 // Node 4 has the whole metadata log, but cannot know that.
 func TestARecoveryLeavesGapsOnlyWhereALostBrokerCouldHaveLed(t *testing.T) {
-	for level, want := range map[int]string{8: "[]", 9: "[moved shared]"} {
-		t.Run(fmt.Sprint("level ", level), func(t *testing.T) {
-			withOneOffsetsPartition(t, func(c *testbed.Cluster) {
-				c.CreateOn([]int{4, 1}, "local", map[string]string{"remote.storage.enable": "false"})
-				for topic, on := range map[string][]int{"own": {4}, "shared": {4, 1}, "moved": {1}} {
-					c.CreateOn(on, topic, testbed.Tiered(nil))
-					c.ProduceBatches(topic, 0, 0, 20)
-				}
-				c.Sleep(time.Minute)
-				c.Crash(machine.LoseNothing, 1, 4)
-				report := c.RecoverNode4()
-				testbed.ExpectEqual(c.T, "partitions that are behind", len(report.Behind), 0)
-				testbed.ExpectEqual(c.T, "topics with gaps", topicsWithGaps(report), want)
-			}, fmt.Sprint("firn.initial.version=", level))
-		})
-	}
+	withOneOffsetsPartition(t, func(c *testbed.Cluster) {
+		c.CreateOn([]int{4, 1}, "local", map[string]string{"remote.storage.enable": "false"})
+		for topic, on := range map[string][]int{"own": {4}, "shared": {4, 1}, "moved": {1}} {
+			c.CreateOn(on, topic, testbed.Tiered(nil))
+			c.ProduceBatches(topic, 0, 0, 20)
+		}
+		c.Sleep(time.Minute)
+		c.Crash(machine.LoseNothing, 1, 4)
+		report := c.RecoverNode4()
+		testbed.ExpectEqual(c.T, "partitions that are behind", len(report.Behind), 0)
+		testbed.ExpectEqual(c.T, "topics with gaps", topicsWithGaps(report), "[moved shared]")
+	})
 }
 
 // The lost node has acknowledged the offsets [40, 100), which are not uploaded.

@@ -71,22 +71,20 @@ func committedBy(c *testbed.Cluster, group, topic string) int64 {
 	return offset.At
 }
 
-// The surviving log of the offsets has 100. Below level 9, the records from 40 on are new ones.
+// The surviving log of the offsets has 100.
 //
 // Quorum recovery and a missed firn undo topic --accept-loss: groups skip none of the records that were written and
 // uploaded after it.
 func TestMissedLossyUndoSkipsNoLaterRecord(t *testing.T) {
-	for _, level := range []int{8, 9} {
-		for _, knows := range []bool{false, true} {
-			t.Run(fmt.Sprintf("level=%d,knows=%t", level, knows), func(t *testing.T) {
-				withOneOffsetsPartition(t, func(c *testbed.Cluster) {
-					sent := missLossyUndo(c, "t", knows, 80)
-					if at := committedBy(c, "g", "t"); at < 40 || at > sent[0].Offset {
-						c.Errorf("the group is at offset %d, and the first new record at %d", at, sent[0].Offset)
-					}
-				}, fmt.Sprint("firn.initial.version=", level))
+	for _, knows := range []bool{false, true} {
+		t.Run(fmt.Sprint("knows=", knows), func(t *testing.T) {
+			withOneOffsetsPartition(t, func(c *testbed.Cluster) {
+				sent := missLossyUndo(c, "t", knows, 80)
+				if at := committedBy(c, "g", "t"); at < 40 || at > sent[0].Offset {
+					c.Errorf("the group is at offset %d, and the first new record at %d", at, sent[0].Offset)
+				}
 			})
-		}
+		})
 	}
 }
 

@@ -109,7 +109,7 @@ func TestARecoveryReportsThePartitionsOfAnOutdatedSurvivor(t *testing.T) {
 	})
 }
 
-// Quorum recovery and schema ids, offsets: neither is given out again; offsets in a tiered topic at level 9.
+// Quorum recovery and schema ids, offsets: neither is given out again; offsets in a tiered topic.
 func TestARecoveryAssignsNoSchemaIDAgain(t *testing.T) {
 	for name, interval := range map[string]string{"a newer checkpoint": "2000", "an older checkpoint": "3600000"} {
 		t.Run(name, func(t *testing.T) {

@@ -215,7 +215,7 @@ func TestCorruptReplicaIsDeletedIfLeaderHasAllRecords(t *testing.T) {
 // Unclean election and corrupt replica: it is not elected.
 func TestCorruptReplicaIsAvoidedByUncleanElectionAfterPowerLoss(t *testing.T) {
 	testbed.InCluster(t, 1, 3, nil, func(c *testbed.Cluster) {
-		c.BeginAt(testbed.NewestLevel, 1, 2, 3)
+		c.Begin(1, 2, 3)
 		c.CreateOn([]int{1, 2, 3}, "t", map[string]string{"remote.storage.enable": "false"})
 		sent := c.ProduceBatches("t", 0, 0, 100)
 		c.Sleep(5 * time.Second)

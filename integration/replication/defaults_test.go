@@ -13,7 +13,7 @@ import (
 	"github.com/firnlog/firn/cluster/registration"
 	"github.com/firnlog/firn/integration/machine"
 	"github.com/firnlog/firn/integration/testbed"
-	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/internal/feature"
 )
 
 const minimumSetting = "min.insync.replicas"
@@ -95,8 +95,8 @@ func TestDefaultMinimumNeedsThreeReplicasAndYieldsToAnySetting(t *testing.T) {
 
 func TestDefaultMinimumWaitsForAllBrokersAndASecondInSyncReplica(t *testing.T) {
 	withThreeBrokers(t, func(c *testbed.Cluster) {
-		c.Member(5).Features = registration.FeaturesUpTo(command.Level11)
-		c.BeginAt(command.Level11, 1, 2, 3, 4, 5)
+		c.Member(5).Features = registration.FeaturesUpTo(feature.Lowest)
+		c.BeginAt(feature.Lowest, 1, 2, 3, 4, 5)
 		c.CreateOn([]int{2, 3, 4}, "t", nil)
 		expect := func(minimum string, want error) {
 			t.Helper()

@@ -124,10 +124,10 @@ func TestLogDirectoryMovesUnderLoad(t *testing.T) {
 	})
 }
 
-// A node that is alone moves a tiered partition there and back, cancels a move, and stays at level 0.
+// A node that is alone moves a tiered partition there and back, and cancels a move.
 func TestLogDirectoryMoveOfOnlyReplicaOnSingleNode(t *testing.T) {
 	testbed.InCluster(t, 1, 1, []string{testbed.TwoDirectories, moveRate + "5000"}, func(c *testbed.Cluster) {
-		c.BeginAt(0, 1)
+		c.Begin(1)
 		c.CreateTopic("t", 1, testbed.Tiered(map[string]string{"file.delete.delay.ms": "0", "local.retention.ms": "5000"}))
 		sent := c.ProduceBatches("t", 0, 0, 600)
 		home, _ := placeOf(c, 1, "t")
@@ -143,9 +143,6 @@ func TestLogDirectoryMoveOfOnlyReplicaOnSingleNode(t *testing.T) {
 			c.Begin(1)
 			awaitPlace(c, 1, "t", to)
 			testbed.ExpectSame(t, c.Read("t", 0, 0), sent)
-		}
-		if level := c.Level(1); level != 0 {
-			t.Errorf("the node is at level %d", level)
 		}
 	})
 }

@@ -12,7 +12,6 @@ import (
 
 	"github.com/firnlog/firn/integration/machine"
 	"github.com/firnlog/firn/integration/testbed"
-	"github.com/firnlog/firn/metastore/command"
 )
 
 // How soon acks=all must work again, in fake time.
@@ -39,9 +38,9 @@ func resumesWithin(c *testbed.Cluster, limit time.Duration, lost, by int) {
 }
 
 // beginThree starts three voters. It returns the controller and the two other nodes.
-func beginThree(c *testbed.Cluster, level int16) (controller int, others []int) {
+func beginThree(c *testbed.Cluster) (controller int, others []int) {
 	c.Helper()
-	c.BeginAt(level, 1, 2, 3)
+	c.Begin(1, 2, 3)
 	c.AwaitVoters(1, 2, 3)
 	controller = c.Controller()
 	return controller, c.Others(controller)
@@ -50,18 +49,16 @@ func beginThree(c *testbed.Cluster, level int16) (controller int, others []int) 
 func TestEarlyFailoverReplacesLostNodeBeforeSessionExpires(t *testing.T) {
 	for _, fault := range []struct {
 		cause string
-		level int16
 		loses machine.Loss
 		limit time.Duration
 	}{
-		{"dead", command.Level1, machine.LoseNothing, afterDeath},
-		{"dead", command.Level2, machine.LoseNothing, afterDeath},
-		{"silent", command.Level2, machine.LoseAllUnsynced, afterSilence},
+		{"dead", machine.LoseNothing, afterDeath},
+		{"silent", machine.LoseAllUnsynced, afterSilence},
 	} {
 		for i, role := range []string{"leader", "follower", "leader and controller", "follower and controller"} {
-			t.Run(fmt.Sprintf("%s %s at level %d", fault.cause, role, fault.level), func(t *testing.T) {
+			t.Run(fault.cause+" "+role, func(t *testing.T) {
 				testbed.InCluster(t, 1, 3, nil, func(c *testbed.Cluster) {
-					lost, others := beginThree(c, fault.level)
+					lost, others := beginThree(c)
 					leader := others[1]
 					if i < 2 {
 						lost = others[0]
@@ -129,7 +126,7 @@ func TestEarlyFailoverSurvivesAnElectionAfterTheLoss(t *testing.T) {
 
 func TestEarlyFailoverMovesGroupCoordinator(t *testing.T) {
 	testbed.InCluster(t, 1, 3, nil, func(c *testbed.Cluster) {
-		beginThree(c, command.Level2)
+		beginThree(c)
 		ledOn(c, 1)
 		lost := c.CoordinatorOf("g")
 		c.Sleep(time.Second)
@@ -145,7 +142,7 @@ func TestEarlyFailoverMovesGroupCoordinator(t *testing.T) {
 // its leader and ISR until the session expires.
 func TestEarlyFailoverNeedsHealthyReplica(t *testing.T) {
 	testbed.InCluster(t, 1, 3, nil, func(c *testbed.Cluster) {
-		controller, others := beginThree(c, command.Level2)
+		controller, others := beginThree(c)
 		lost, other := others[0], others[1]
 		ledOn(c, lost)
 		c.CreateOn([]int{lost}, "alone", nil)
@@ -169,7 +166,7 @@ func TestEarlyFailoverNeedsHealthyReplica(t *testing.T) {
 
 func TestEarlyFailoverDisabledWaitsForSession(t *testing.T) {
 	testbed.InCluster(t, 1, 3, []string{testbed.FullSessions}, func(c *testbed.Cluster) {
-		lost, others := beginThree(c, command.Level2)
+		lost, others := beginThree(c)
 		ledOn(c, lost)
 		c.Crash(machine.LoseNothing, lost)
 		c.Sleep(withinSession)
@@ -225,7 +222,7 @@ func TestEarlyFailoverSparesLiveNode(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			testbed.InCluster(t, 1, 3, nil, func(c *testbed.Cluster) {
-				controller, others := beginThree(c, command.Level2)
+				controller, others := beginThree(c)
 				ledOn(c, others[0])
 				c.Sleep(time.Second)
 				before, term := c.Partition("t"), c.Quorum(controller).LeaderEpoch
@@ -278,7 +275,7 @@ func expectNoFailoverInIsolation(t *testing.T, lasts time.Duration) {
 // Early failover and network faults: a false alarm loses and duplicates no record, and repeated ones stop.
 func TestEarlyFailoverBacksOffAfterFalseAlarms(t *testing.T) {
 	testbed.InCluster(t, 1, 3, nil, func(c *testbed.Cluster) {
-		_, others := beginThree(c, command.Level2)
+		_, others := beginThree(c)
 		ledOn(c, others[1]) // the leader is the second node that misses the follower
 		load := c.NewLoad()
 		blink := func() {

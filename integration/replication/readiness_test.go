@@ -16,11 +16,10 @@ import (
 	"github.com/firnlog/firn/integration/machine"
 	"github.com/firnlog/firn/integration/testbed"
 	"github.com/firnlog/firn/internal/vfs"
-	"github.com/firnlog/firn/metastore/command"
 )
 
-func TestReadinessOfLeaderWhenAllBrokersAreSlowAtLevel1(t *testing.T) {
-	testbed.WithHangingDisks(t, command.Level1, func(c *testbed.Cluster) {
+func TestReadinessOfLeaderWhenAllBrokersAreSlow(t *testing.T) {
+	testbed.WithHangingDisks(t, func(c *testbed.Cluster) {
 		ledOn(c, 1)
 		load := c.NewLoad()
 		for id := 1; id <= 3; id++ {
@@ -36,8 +35,8 @@ func TestReadinessOfLeaderWhenAllBrokersAreSlowAtLevel1(t *testing.T) {
 	})
 }
 
-func TestReadinessWhenAllMetadataDisksHangAtLevel1(t *testing.T) {
-	testbed.WithHangingDisks(t, command.Level1, func(c *testbed.Cluster) {
+func TestReadinessWhenAllMetadataDisksHang(t *testing.T) {
+	testbed.WithHangingDisks(t, func(c *testbed.Cluster) {
 		ledOn(c, 1)
 		for id := 1; id <= 3; id++ {
 			c.Members[id].Hung.Set(false, true)

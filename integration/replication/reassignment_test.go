@@ -339,7 +339,7 @@ func TestReassignmentAndUnregistrationRemoveBrokers(t *testing.T) {
 
 // The former controller's image still names it as the controller, and has the replicas that the request asks for.
 func TestReassignmentIsNotAcknowledgedByFormerController(t *testing.T) {
-	testbed.WithHangingDisks(t, 1, func(c *testbed.Cluster) {
+	testbed.WithHangingDisks(t, func(c *testbed.Cluster) {
 		former := c.Controller()
 		others := c.Others(former)
 		first, second := int32(others[0]), int32(others[1])

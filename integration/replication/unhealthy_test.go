@@ -17,7 +17,6 @@ import (
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/integration/machine"
 	"github.com/firnlog/firn/integration/testbed"
-	"github.com/firnlog/firn/metastore/command"
 )
 
 // ledOn creates the topic t with three replicas, led by a node.
@@ -117,7 +116,7 @@ func survives(c *testbed.Cluster, fault sickFault, leader, sick int) {
 func inEachRole(t *testing.T, fault sickFault, roles ...string) {
 	for _, role := range roles {
 		t.Run(fault.name+" on "+role, func(t *testing.T) {
-			testbed.WithHangingDisks(t, command.Level2, func(c *testbed.Cluster) {
+			testbed.WithHangingDisks(t, func(c *testbed.Cluster) {
 				controller := c.Controller()
 				others := c.Others(controller)
 				switch role {
@@ -146,8 +145,8 @@ func TestUnhealthyNodeWithFullDiskHandsOverAndReturns(t *testing.T) {
 	inEachRole(t, faults[len(faults)-1], "controller", "leader", "follower")
 }
 
-func TestUnhealthyIdleControllerIsReplacedAtLevel1(t *testing.T) {
-	testbed.WithHangingDisks(t, command.Level1, func(c *testbed.Cluster) {
+func TestUnhealthyIdleControllerIsReplaced(t *testing.T) {
+	testbed.WithHangingDisks(t, func(c *testbed.Cluster) {
 		hung := c.Controller()
 		other := c.Others(hung)[0]
 		c.Sleep(5 * time.Second) // until nothing is written any more
@@ -162,7 +161,7 @@ func TestUnhealthyIdleControllerIsReplacedAtLevel1(t *testing.T) {
 }
 
 func TestUnhealthyLeaderStaysIfAllReplicasAreUnhealthy(t *testing.T) {
-	testbed.WithHangingDisks(t, command.Level2, func(c *testbed.Cluster) {
+	testbed.WithHangingDisks(t, func(c *testbed.Cluster) {
 		ledOn(c, 1)
 		load := c.NewLoad()
 		for id := 1; id <= 3; id++ {
@@ -182,7 +181,7 @@ func TestUnhealthyLeaderStaysIfAllReplicasAreUnhealthy(t *testing.T) {
 }
 
 func TestUnhealthyNodeKeepsUnreplicatedPartitions(t *testing.T) {
-	testbed.WithHangingDisks(t, command.Level2, func(c *testbed.Cluster) {
+	testbed.WithHangingDisks(t, func(c *testbed.Cluster) {
 		c.CreateOn([]int{1}, "t", nil)
 		sent := c.ProduceBatches("t", 0, 0, 10)
 		c.Members[1].Disks.Files.SetFreeBytes(30_000)
@@ -198,7 +197,7 @@ func TestIsolatedLeaderRedirectsProducers(t *testing.T) {
 			"both ways": func(c *testbed.Cluster, id int) { c.Cut(id) }, "outbound": (*testbed.Cluster).DropOutgoing, "inbound": (*testbed.Cluster).DropIncoming,
 		} {
 			t.Run(fmt.Sprint(role, " ", name), func(t *testing.T) {
-				testbed.WithHangingDisks(t, command.Level2, func(c *testbed.Cluster) {
+				testbed.WithHangingDisks(t, func(c *testbed.Cluster) {
 					lost := c.Controller()
 					if role == "leader" {
 						lost = c.Others(lost)[0]
@@ -264,47 +263,39 @@ func TestIsolatedBrokersContinueWithoutControllers(t *testing.T) {
 
 // The follower has crashed and is not fenced yet when the leader's disk stalls. The leader has every record throughout.
 func TestUnhealthyLeaderDoesNotYieldToCrashedFollower(t *testing.T) {
-	for name, level := range map[string]int16{"level 1": command.Level1, "level 2": command.Level2} {
-		t.Run(name, func(t *testing.T) {
-			testbed.InCluster(t, 1, 1, nil, func(c *testbed.Cluster) {
-				c.BeginAt(level, 1, 2, 3)
-				c.CreateOn([]int{2, 3}, "t", map[string]string{"remote.storage.enable": "false"})
-				sent := c.ProduceBatches("t", 0, 0, 100)
-				c.Crash(machine.LoseSome, 3) // for good
-				c.Members[2].Disks.Files.SetFreeBytes(30_000)
-				c.Sleep(5 * time.Second)
-				c.Members[2].Disks.Files.SetFreeBytes(1 << 40)
-				c.Sleep(10 * time.Minute)
-				if p := c.Partition("t"); p.Leader != 2 {
-					t.Fatalf("broker 2 has never stopped and is healthy again, and the partition is %+v", p)
-				}
-				testbed.ExpectSame(t, c.Read("t", 0, 0), sent)
-			})
-		})
-	}
+	testbed.InCluster(t, 1, 1, nil, func(c *testbed.Cluster) {
+		c.Begin(1, 2, 3)
+		c.CreateOn([]int{2, 3}, "t", map[string]string{"remote.storage.enable": "false"})
+		sent := c.ProduceBatches("t", 0, 0, 100)
+		c.Crash(machine.LoseSome, 3) // for good
+		c.Members[2].Disks.Files.SetFreeBytes(30_000)
+		c.Sleep(5 * time.Second)
+		c.Members[2].Disks.Files.SetFreeBytes(1 << 40)
+		c.Sleep(10 * time.Minute)
+		if p := c.Partition("t"); p.Leader != 2 {
+			t.Fatalf("broker 2 has never stopped and is healthy again, and the partition is %+v", p)
+		}
+		testbed.ExpectSame(t, c.Read("t", 0, 0), sent)
+	})
 }
 
 func TestUnhealthyVotersKeepLeaderIfAllAreFull(t *testing.T) {
-	for name, level := range map[string]int16{"level 1": command.Level1, "level 2": command.Level2} {
-		t.Run(name, func(t *testing.T) {
-			testbed.InCluster(t, 1, 3, []string{reserveOf8MiB}, func(c *testbed.Cluster) {
-				c.BeginAt(level, 1, 2, 3)
-				c.Sleep(5 * time.Second)
-				for id := 1; id <= 3; id++ {
-					c.Members[id].Disks.Files.SetFreeBytes(6 << 20)
-				}
-				c.Sleep(20 * time.Second)
-				if n := electionsIn(c, 5*time.Minute, 1); n > 0 {
-					t.Errorf("%d elections in five minutes", n)
-				}
-			})
-		})
-	}
+	testbed.InCluster(t, 1, 3, []string{reserveOf8MiB}, func(c *testbed.Cluster) {
+		c.Begin(1, 2, 3)
+		c.Sleep(5 * time.Second)
+		for id := 1; id <= 3; id++ {
+			c.Members[id].Disks.Files.SetFreeBytes(6 << 20)
+		}
+		c.Sleep(20 * time.Second)
+		if n := electionsIn(c, 5*time.Minute, 1); n > 0 {
+			t.Errorf("%d elections in five minutes", n)
+		}
+	})
 }
 
-func TestUnhealthyVotersYieldToHealthyOneAtLevel1(t *testing.T) {
+func TestUnhealthyVotersYieldToHealthyOne(t *testing.T) {
 	testbed.InCluster(t, 1, 3, []string{reserveOf8MiB}, func(c *testbed.Cluster) {
-		c.BeginAt(command.Level1, 1, 2, 3)
+		c.Begin(1, 2, 3)
 		c.Sleep(5 * time.Second)
 		first := c.Controller()
 		next := first%3 + 1

@@ -77,7 +77,7 @@ func WithFastTier(t *testing.T, topic map[string]string, body func(c *Cluster)) 
 }
 
 // WithHangingDisks runs a scenario with three nodes whose disks can hang.
-func WithHangingDisks(t *testing.T, level int16, body func(c *Cluster)) {
+func WithHangingDisks(t *testing.T, body func(c *Cluster)) {
 	t.Helper()
 	InCluster(t, 1, 3, nil, func(c *Cluster) {
 		c.LogSyncs = time.Millisecond
@@ -85,7 +85,7 @@ func WithHangingDisks(t *testing.T, level int16, body func(c *Cluster)) {
 			c.Member(id).Hung = &HungDisks{}
 			defer c.Member(id).Hung.Set(false, false)
 		}
-		c.BeginAt(level, 1, 2, 3)
+		c.Begin(1, 2, 3)
 		body(c)
 	})
 }

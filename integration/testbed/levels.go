@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn/cluster/registration"
+	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 )
@@ -28,10 +29,8 @@ const (
 	FeatureDowngrade = 3
 )
 
-// LevelOneRelease returns the features of release 0.3.
-func LevelOneRelease() []command.FeatureRange {
-	return []command.FeatureRange{{Name: FeatureName, Max: command.Level1}}
-}
+// PreviousRelease returns the features of release 0.7.
+func PreviousRelease() []command.FeatureRange { return registration.FeaturesUpTo(feature.Lowest) }
 
 // BeginAt starts the nodes of a new cluster at a feature level, and waits for them.
 func (c *Cluster) BeginAt(level int16, ids ...int) {
@@ -85,9 +84,9 @@ func (c *Cluster) Level(id int) int16 {
 	defer o.Client.Close()
 	request := kmsg.NewPtrApiVersionsRequest()
 	request.ClientSoftwareName, request.ClientSoftwareVersion = "test", "1"
-	for _, feature := range Try(Ask[*kmsg.ApiVersionsResponse](o, request)).OrFail(c.T).FinalizedFeatures {
-		if feature.Name == FeatureName {
-			return feature.MaxVersionLevel
+	for _, finalized := range Try(Ask[*kmsg.ApiVersionsResponse](o, request)).OrFail(c.T).FinalizedFeatures {
+		if finalized.Name == FeatureName {
+			return finalized.MaxVersionLevel
 		}
 	}
 	return 0

@@ -56,7 +56,7 @@ func (m *Metadata) whyAuthorizer(had bool) string {
 	if count := img.ACLCount(); count > 0 {
 		return fmt.Sprintf("the cluster has %s, which this node would not enforce", human.Count(count, "ACL"))
 	}
-	// Unlike the note, the published settings also cover a replaced disk, and a last start by an older release.
+	// Unlike the note, the published settings also cover a replaced disk, and a state database without the note.
 	published := img.BrokerConfig(image.StaticConfigName(m.Config.NodeID))
 	if had || published[authorizerSetting] != "" {
 		return "this node had an authorizer at its last start, and would now allow all operations"

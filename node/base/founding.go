@@ -13,7 +13,7 @@ import (
 	"github.com/firnlog/firn/node/config"
 )
 
-// foundedKey is set in the state database of the node that has created the cluster. Older releases did not set it.
+// foundedKey is set in the state database of the node that has created the cluster.
 const foundedKey = "founded"
 
 // checkFoundingAlone calls MayFound if this is a single node with new directories, before anything is written to them.

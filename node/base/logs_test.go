@@ -30,7 +30,7 @@ func TestARemovedReplicaIsDeletedAlthoughItIsAssignedAgainDuringTheStart(t *test
 			}}}
 		}
 		node.propose(t, command.RegisterBroker{ID: 7, Directories: directories})
-		node.propose(t, command.SetFeatureLevel{Name: command.Feature, Level: command.Level1})
+		node.propose(t, command.RegisterBroker{ID: 8})
 		node.propose(t, command.CreateTopics{Topics: []command.NewTopic{{
 			ID: topic, Name: "t", Partitions: []command.NewPartition{{Replicas: []kafka.BrokerID{7}, Directories: directories}},
 		}}})

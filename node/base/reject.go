@@ -83,8 +83,8 @@ type RestoreMark struct {
 	Topics []string `json:"topics,omitempty"`
 }
 
-// The file names of a RestoreMark. A restore that adds topics to an existing node uses a separate name, because an
-// older release would empty the node's directories if it found RestoreMarkName.
+// The file names of a RestoreMark. A restore that adds topics to an existing node uses a separate name, because
+// RestoreMarkName allows a repeated restore to empty the node's directories.
 const (
 	RestoreMarkName      = "restore-unfinished.json"
 	RestoreTopicMarkName = "restore-topics-unfinished.json"

@@ -3,6 +3,7 @@ package base
 import (
 	"testing"
 
+	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
@@ -12,19 +13,19 @@ import (
 func TestLayersAreResolvedAgainOnlyIfTheirInputsChange(t *testing.T) {
 	const setting = "min.insync.replicas"
 	published := func(value string) map[string]string { return map[string]string{"role": "broker", setting: value} }
-	broker := func(id kafka.BrokerID, level int16) *image.Broker {
-		return &image.Broker{ID: id, Features: []image.FeatureRange{{Max: level}}}
+	broker := func(id kafka.BrokerID) *image.Broker {
+		return &image.Broker{ID: id, Features: []image.FeatureRange{{Max: feature.Lowest}}}
 	}
 	m := &Metadata{Options: Options{Config: config.Defaults()}}
 	before := image.Empty().With(func(next *image.Image) { next.Voters = []image.Voter{{ID: 1}} }).
-		WithFeatureLevel(command.Feature, command.Level2).WithBroker(broker(2, 2)).
+		WithFeatureLevel(command.Feature, feature.Lowest).WithBroker(broker(2)).
 		WithBrokerConfig(image.StaticConfigName(2), published("2")).
 		WithBrokerConfig(image.StaticConfigName(3), published("3"))
 	for name, c := range map[string]struct {
 		after *image.Image
 		want  string
 	}{
-		"a broker joins":       {before.WithBroker(broker(3, 2)), "3"},
+		"a broker joins":       {before.WithBroker(broker(3)), "3"},
 		"a broker leaves":      {before.WithoutBroker(2), "1"},
 		"a file changes":       {before.WithBrokerConfig(image.StaticConfigName(2), published("4")), "4"},
 		"a default is altered": {before.WithBrokerConfig("", map[string]string{setting: "5"}), "5"},
