@@ -109,6 +109,9 @@ func answerAll(conn net.Conn, answer func(request []byte, to io.Writer)) {
 	}
 }
 
+// largeAnswer is the padding of echo's answer to the key "large". No string can be as long.
+const largeAnswer = 4 * keptResponseBytes
+
 // echo answers FindCoordinator with the key that was asked for, and tagged fields in the header.
 func echo(request []byte, to io.Writer) {
 	asked := kmsg.NewPtrFindCoordinatorRequest()
@@ -120,6 +123,9 @@ func echo(request []byte, to io.Writer) {
 	answer := kmsg.NewPtrFindCoordinatorResponse()
 	answer.SetVersion(4)
 	answer.Coordinators = []kmsg.FindCoordinatorResponseCoordinator{{Key: asked.CoordinatorKeys[0]}}
+	if asked.CoordinatorKeys[0] == "large" {
+		answer.UnknownTags.Set(9, make([]byte, largeAnswer))
+	}
 	frame := append([]byte{0, 0, 0, 0}, request[4:8]...)
 	frame = answer.AppendTo(append(frame, 1, 0, 2, 'x', 'y')) // one field: number 0, two bytes
 	binary.BigEndian.PutUint32(frame, uint32(len(frame)-4))

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"net"
-	"strconv"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -15,13 +14,9 @@ import (
 	"github.com/firnlog/firn/internal/rpc"
 )
 
-const (
-	// identifyTimeout limits each request that checks the cluster id and broker id on a new connection. A broker answers
-	// these requests from memory.
-	identifyTimeout = 5 * time.Second
-	// configsVersion is a version of DescribeConfigs that all firn releases support.
-	configsVersion = 1
-)
+// identifyTimeout limits the request that checks the cluster id and broker id on a new connection. A broker answers it
+// from memory.
+const identifyTimeout = 5 * time.Second
 
 // target is the process at the other end of a connection. The address alone does not identify it: a broker may restart
 // on another machine under the same host name.
@@ -71,31 +66,9 @@ func (c *Client) identify(ctx context.Context, line *Line) error {
 	status, found := brokerinfo.StatusIn(described)
 	switch {
 	case !found:
-		return identifyOlder(ctx, line)
+		return line.reached("a broker that does not report its id")
 	case status.Broker != line.target.broker:
 		return line.reached(fmt.Sprint("broker ", status.Broker))
-	}
-	return nil
-}
-
-// identifyOlder checks the id of a broker whose release is too old to report it in DescribeCluster. It requests the
-// expected broker's configs, a request that any other broker rejects. Without the DescribeConfigs permission the id
-// stays unknown, and the connection is used anyway.
-func identifyOlder(ctx context.Context, line *Line) error {
-	request := kmsg.NewPtrDescribeConfigsRequest()
-	request.SetVersion(configsVersion)
-	request.Resources = []kmsg.DescribeConfigsRequestResource{{
-		ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: strconv.Itoa(int(line.target.broker)),
-		ConfigNames: []string{"node.id"},
-	}}
-	response, err := line.Send(ctx, context.Background(), request, identifyTimeout)
-	if err != nil {
-		return err
-	}
-	for _, resource := range response.(*kmsg.DescribeConfigsResponse).Resources {
-		if kafka.Errno(resource.ErrorCode) == kafka.InvalidRequest {
-			return line.reached("another broker")
-		}
 	}
 	return nil
 }

@@ -21,25 +21,20 @@ import (
 type peer struct {
 	id      kafka.BrokerID
 	cluster kafka.UUID
-	older   bool        // it does not report its id
-	configs kafka.Errno // its response to DescribeConfigs for broker 2
+	unnamed bool // it does not report its id
 }
 
 // identified responds to the identity check as h.peer, and passes other requests on.
 func (h *harness) identified(answer func([]byte, io.Writer)) func([]byte, io.Writer) {
 	return func(request []byte, to io.Writer) {
 		frame := append([]byte{0, 0, 0, 0}, request[4:8]...)
-		switch key := kmsg.Key(request[1]); {
-		case key == kmsg.DescribeCluster:
+		switch kmsg.Key(request[1]) {
+		case kmsg.DescribeCluster:
 			response := kmsg.NewPtrDescribeClusterResponse()
-			if response.ClusterID = h.peer.cluster.String(); !h.peer.older {
+			if response.ClusterID = h.peer.cluster.String(); !h.peer.unnamed {
 				brokerinfo.Status{Broker: h.peer.id}.AddTo(response)
 			}
 			frame = response.AppendTo(append(frame, 0))
-		case key == kmsg.DescribeConfigs && h.peer.older:
-			frame = (&kmsg.DescribeConfigsResponse{
-				Version: configsVersion, Resources: []kmsg.DescribeConfigsResponseResource{{ErrorCode: int16(h.peer.configs)}},
-			}).AppendTo(frame)
 		default:
 			answer(request, to)
 			return
@@ -53,7 +48,7 @@ func TestEveryConnectionChecksWhoAcceptedIt(t *testing.T) {
 	for want, wrong := range map[string]peer{
 		"is broker 3":            {id: 3},
 		"is a broker of cluster": {id: 2, cluster: kafka.UUID{1}},
-		"is another broker":      {older: true, configs: kafka.InvalidRequest},
+		"does not report its id": {unnamed: true},
 	} {
 		inBubble(t, func(t *testing.T, h *harness) {
 			h.serve(9092, echo)
@@ -76,19 +71,16 @@ func TestEveryConnectionChecksWhoAcceptedIt(t *testing.T) {
 	}
 }
 
-func TestABrokerOfAnOlderReleasePassesTheIdentityCheck(t *testing.T) {
-	for _, code := range []kafka.Errno{kafka.None, kafka.ClusterAuthorizationFailed} {
-		inBubble(t, func(t *testing.T, h *harness) {
-			h.peer = peer{older: true, configs: code}
-			connections := h.serve(9092, echo)
-			for range 2 {
-				if err := h.ask(t.Context(), "a"); err != nil || *connections != 1 {
-					t.Errorf("%v, connection %d: %v", code, *connections, err)
-				}
-				time.Sleep(time.Minute) // the deadline of the check does not outlast it
+func TestTheDeadlineOfTheIdentityCheckDoesNotOutlastIt(t *testing.T) {
+	inBubble(t, func(t *testing.T, h *harness) {
+		connections := h.serve(9092, echo)
+		for range 2 {
+			if err := h.ask(t.Context(), "a"); err != nil || *connections != 1 {
+				t.Errorf("connection %d: %v", *connections, err)
 			}
-		})
-	}
+			time.Sleep(time.Minute)
+		}
+	})
 }
 
 // The machine of the old process has vanished, so nothing closes its connections.

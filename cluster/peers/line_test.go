@@ -132,15 +132,14 @@ func TestALineKeepsItsMemoryWhileLargeAnswersCome(t *testing.T) {
 		h.serve(9092, echo)
 		line := h.open()
 		defer line.Close()
-		const large = 4 * keptResponseBytes
 		for i, step := range []struct {
-			bytes int
-			kept  bool
-		}{{large, true}, {1, true}, {1, false}} {
-			if _, err := line.ask(t.Context(), strings.Repeat("k", step.bytes)); err != nil {
+			key  string
+			kept bool
+		}{{"large", true}, {"k", true}, {"k", false}} {
+			if _, err := line.ask(t.Context(), step.key); err != nil {
 				t.Fatal(err)
 			}
-			if kept := line.in.Cap() >= large; kept != step.kept {
+			if kept := line.in.Cap() >= largeAnswer; kept != step.kept {
 				t.Errorf("%d bytes are kept after answer %d", line.in.Cap(), i)
 			}
 			time.Sleep(keepLargeFor)
