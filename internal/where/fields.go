@@ -13,6 +13,7 @@ import (
 	"cel.dev/cel-go/common/types/traits"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/firnlog/firn/internal/jsonscan"
 	"github.com/firnlog/firn/internal/records"
 )
 
@@ -97,7 +98,7 @@ func (e *Evaluator) fieldOf(p path) Field {
 			return Field{Kind: Null}
 		case '"':
 			e.spend(0, int64(len(n.raw)))
-			return Field{Text, unquote(n.raw)}
+			return Field{Text, jsonscan.Unquote(n.raw)}
 		case '{', '[':
 			var compact bytes.Buffer
 			if e.spend(0, int64(len(n.raw))) {

@@ -3,7 +3,6 @@ package where
 import (
 	"bytes"
 	"cmp"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -180,7 +179,7 @@ func (e *Evaluator) scan(n *node) (valid bool) {
 	switch jsonscan.ByteAt(n.raw, 0) {
 	case '{':
 		return len(n.raw) == jsonscan.Members(n.raw, func(quoted, value []byte) {
-			name := unquote(quoted)
+			name := jsonscan.Unquote(quoted)
 			for _, child := range n.children {
 				if !child.inList && child.name == string(name) {
 					child.raw = value
@@ -253,7 +252,7 @@ func (e *Evaluator) parseJSON(raw []byte) ref.Val {
 	}
 	switch raw[0] {
 	case '"':
-		return e.text(unquote(raw))
+		return e.text(jsonscan.Unquote(raw))
 	case 't', 'f':
 		return types.Bool(raw[0] == 't')
 	case 'n':
@@ -272,7 +271,7 @@ func (e *Evaluator) parseJSON(raw []byte) ref.Val {
 		fields := map[ref.Val]ref.Val{}
 		jsonscan.Members(raw, func(name, value []byte) {
 			if e.spend(1, valueBytes) {
-				fields[e.text(unquote(name))] = e.parseJSON(value)
+				fields[e.text(jsonscan.Unquote(name))] = e.parseJSON(value)
 			}
 		})
 		return types.NewRefValMap(types.DefaultTypeAdapter, fields)
@@ -294,16 +293,6 @@ func (e *Evaluator) text(data []byte) ref.Val {
 		return types.String("")
 	}
 	return types.String(data)
-}
-
-// unquote returns the content of a valid JSON string. It may alias the argument.
-func unquote(quoted []byte) []byte {
-	if bytes.IndexByte(quoted, '\\') < 0 {
-		return quoted[1 : len(quoted)-1]
-	}
-	var text string
-	_ = json.Unmarshal(quoted, &text) // it is valid
-	return []byte(text)
 }
 
 // eachItem is like jsonscan.Members, for an array.

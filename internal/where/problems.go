@@ -49,7 +49,7 @@ func (e *Evaluator) probe(use *usage, n *node) {
 	var names []string
 	jsonscan.Members(n.parent.raw, func(quoted, _ []byte) {
 		if len(names) < maxNames && len(quoted) < maxNameBytes {
-			names = append(names, string(unquote(quoted)))
+			names = append(names, string(jsonscan.Unquote(quoted)))
 		}
 	})
 	for _, name := range names {

@@ -93,7 +93,7 @@ func (e *Event) checkRow(after []byte) error {
 	case '{':
 		jsonscan.Members(after, func(name, value []byte) {
 			if isPlaceholder(value) {
-				e.Unavailable = append(e.Unavailable, string(unquote(name)))
+				e.Unavailable = append(e.Unavailable, string(jsonscan.Unquote(name)))
 			}
 		})
 		return nil

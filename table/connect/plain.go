@@ -55,7 +55,7 @@ func (s *Schema) appendNested(dst, value []byte) []byte {
 		jsonscan.Members(value, func(name, value []byte) {
 			child := s.Values
 			if kind == columns.Struct {
-				child = s.byField[string(unquote(name))]
+				child = s.byField[string(jsonscan.Unquote(name))]
 			}
 			dst = append(child.appendPlain(append(append(dst, name...), ':'), value), ',')
 		})
@@ -100,7 +100,7 @@ func appendDecimal(dst, whole, unscaled []byte, scale int) []byte {
 		return append(append(append(dst, '"'), unscaled...), '"')
 	}
 	var buffer [32]byte
-	complement, err := base64.StdEncoding.AppendDecode(buffer[:0], unquote(unscaled))
+	complement, err := base64.StdEncoding.AppendDecode(buffer[:0], jsonscan.Unquote(unscaled))
 	if err != nil || len(complement) == 0 {
 		return append(dst, whole...)
 	}
@@ -124,23 +124,10 @@ func elements(array []byte, visit func([]byte)) {
 func member(object []byte, wanted string) (found []byte) {
 	if jsonscan.ByteAt(object, 0) == '{' {
 		jsonscan.Members(object, func(name, value []byte) {
-			if string(unquote(name)) == wanted {
+			if string(jsonscan.Unquote(name)) == wanted {
 				found = value
 			}
 		})
 	}
 	return found
-}
-
-// unquote decodes a valid JSON string. It returns nil for any other JSON value.
-func unquote(value []byte) []byte {
-	if jsonscan.ByteAt(value, 0) != '"' {
-		return nil
-	}
-	if bytes.IndexByte(value, '\\') < 0 {
-		return value[1 : len(value)-1]
-	}
-	var text string
-	_ = json.Unmarshal(value, &text) // already validated
-	return []byte(text)
 }

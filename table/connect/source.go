@@ -59,7 +59,7 @@ func (e *Event) readSource(object []byte) {
 	if object[0] == '{' {
 		jsonscan.Members(object, func(name, value []byte) {
 			if kept := b.member(string(name[1 : len(name)-1])); kept != nil {
-				*kept = unquote(value)
+				*kept = jsonscan.Unquote(value)
 			} else if string(name) == `"lsn"` && value[0] != 'n' {
 				// A non-numeric LSN, from a database other than PostgreSQL, parses as 0.
 				e.LSN, _ = strconv.ParseInt(string(value), 10, 64)
@@ -85,7 +85,7 @@ func (e *Event) readTreeSource(t *columns.Tree, at int) {
 // IsFrom reports whether a record comes from the table named by source (see Event.Source), judging by its topic and
 // decoded key. known is false if these are inconclusive.
 func IsFrom(source, topic string, key []byte) (is, known bool) {
-	routed := unquote(member(key, routedField))
+	routed := jsonscan.Unquote(member(key, routedField))
 	if routed != nil {
 		topic = string(routed)
 	}
@@ -122,7 +122,7 @@ func (e *Event) OldKey() []byte {
 	var old []byte
 	copied := 0
 	jsonscan.Members(r.Key, func(name, value []byte) {
-		before := member(header, string(unquote(name)))
+		before := member(header, string(jsonscan.Unquote(name)))
 		if before == nil {
 			return
 		}

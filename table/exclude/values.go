@@ -1,9 +1,6 @@
 package exclude
 
 import (
-	"bytes"
-	"encoding/json"
-
 	"github.com/firnlog/firn/internal/jsonscan"
 	"github.com/firnlog/firn/table/columns"
 	"github.com/firnlog/firn/table/typed"
@@ -52,7 +49,7 @@ func (c *copier) value(at int, active []cursor) (end int) {
 func (c *copier) member(at int, active []cursor) (end int) {
 	quoted := c.in[at:jsonscan.SkipString(c.in, at)]
 	start := jsonscan.SkipSpace(c.in, jsonscan.SkipSpace(c.in, at+len(quoted))+1)
-	next := step(active, unquote(quoted), nil)
+	next := step(active, jsonscan.Unquote(quoted), nil)
 	if ends(next) {
 		end, c.removed = jsonscan.SkipValue(c.in, start), next[0].path
 		c.report(next, c.in[start:end])
@@ -62,16 +59,6 @@ func (c *copier) member(at int, active []cursor) (end int) {
 	end = c.value(start, next)
 	c.out = append(c.out, ',')
 	return end
-}
-
-// unquote decodes a valid JSON string.
-func unquote(quoted []byte) []byte {
-	if bytes.IndexByte(quoted, '\\') < 0 {
-		return quoted[1 : len(quoted)-1]
-	}
-	var text string
-	_ = json.Unmarshal(quoted, &text) // already validated
-	return []byte(text)
 }
 
 // clear removes the excluded fields from t.Data[at]. The members of a struct become null.
