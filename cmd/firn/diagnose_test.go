@@ -13,6 +13,7 @@ import (
 	"net/http/httptest"
 	"net/netip"
 	"os"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -84,6 +85,10 @@ func TestDiagnoseWritesNoSecretAndNoRecord(t *testing.T) {
 		"node-1/health.json": `"status": "`, "node-1/metrics.txt": `topic="orders"`, "node-1/readiness.txt": "is ready",
 		"node-1/goroutines.txt": "goroutine profile", "node-1/heap.pprof": "inuse_space", "node-1/cpu.pprof": "cpu",
 	})
+	// A release has no symbol table, and neither has this test, so a profile must name its functions itself.
+	if !regexp.MustCompile(`firnlog/firn/[a-z/]+\.(\(\*)?[A-Z]`).MatchString(all["node-1/heap.pprof"]) {
+		t.Error("the heap profile names none of firn's functions")
+	}
 	expect(t, cli.ExitFailed, "diagnose -o all.zip", "file exists")
 	if info, err := os.Stat("all.zip"); err != nil || info.Mode().Perm() != 0o600 {
 		t.Errorf("the archive is %v, %v", info, err)
