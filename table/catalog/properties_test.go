@@ -47,7 +47,7 @@ func TestPropertiesOfAnotherAzureAccountAreNotUsed(t *testing.T) {
 	}
 }
 
-// Release 0.5 ignored these properties, so that a file could be shared with other programs.
+// A file with these properties can be shared with other programs.
 func TestPropertiesOfAnotherCloudDoNotDisableVendingForS3(t *testing.T) {
 	for _, name := range []string{"gcs.oauth2.token", "adls.account-key", "adls.sas-token.acme"} {
 		if !(config{"warehouse": "s3://lake", name: "dummy"}).asksForCredentials() {

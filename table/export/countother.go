@@ -13,15 +13,14 @@ import (
 	"github.com/firnlog/firn/table/rewrite"
 )
 
-// maxCountedBytes limits the data that countOther reads to count the misfits left by an earlier release, so that the
-// first export of a large table after an upgrade is not delayed for long.
+// maxCountedBytes limits the data that countOther reads, so that it does not hold up the export of a large table.
 const maxCountedBytes = 1 << 30
 
 // countedOnly is the value of repairMark.basis after misfits were counted but not repaired. A later repair must still
 // examine the whole table.
 const countedOnly = 1
 
-// countOther counts the misfits that an earlier release stored in the "other" column without counting them. It is used
+// countOther counts the misfits in the "other" column of files that were written without counting them. It is used
 // for tables that are not being repaired. Column statistics are not enough, so it reads the files in which "other" is
 // non-null: that column also holds null members and empty lists, which are not misfits.
 func (e *Export) countOther(ctx context.Context, plan *Plan) error {

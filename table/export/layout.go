@@ -143,10 +143,7 @@ func (l Layout) or(before Layout) Layout {
 // stored encodes the layout as Iceberg table properties.
 func (l Layout) stored() map[string]string {
 	text, _ := json.Marshal(l) // it cannot fail
-	if l.TypeChanges == "" {
-		return map[string]string{keyLayout: string(text)}
-	}
-	return map[string]string{keyLayout: string(text), keyOptions: string(text)}
+	return map[string]string{keyLayout: string(text)}
 }
 
 func layoutOf(table *iceberg.Table) (layout Layout) {
@@ -154,9 +151,9 @@ func layoutOf(table *iceberg.Table) (layout Layout) {
 	return layout
 }
 
-// restoreOptions recovers layout options that an older firn release has dropped, as can happen during a rolling
-// upgrade. It copies them from the backup property keyOptions into last and the table's layout. It also clears
-// keyRepaired, because such a release does not count misfits.
+// restoreOptions handles a table that has keyOptions, but whose layout has lost its type_changes. It copies the missing
+// options into last and the table's layout. It also clears keyRepaired, because the writer that dropped them counted no
+// misfits.
 func (t *Table) restoreOptions(ctx context.Context, last *Plan) error {
 	if t == nil || last == nil || t.loaded.Properties[keyOptions] == "" || layoutOf(t.loaded).TypeChanges != "" {
 		return nil

@@ -125,8 +125,8 @@ func (l Ledger) Begin(ctx context.Context, plan *Plan, pin json.RawMessage) erro
 	})
 }
 
-// Trim removes old plans, which would slow down every run. It keeps the last 100, because a stalled run of an older
-// firn release, which does not expect trimming, could reuse the number of a removed plan.
+// Trim removes old plans, which would slow down every run. It keeps the last 100, so that a stalled run still finds
+// the number of its next plan taken.
 func (l Ledger) Trim(ctx context.Context) error {
 	const keptPlans = 100
 	var keys []string

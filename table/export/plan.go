@@ -39,7 +39,7 @@ type Plan struct {
 	// Next holds the offsets at which the next plan begins, by topic id and partition.
 	Next map[string]map[int32]int64 `json:"next"`
 	// Epochs holds, by topic id, the leader epoch histories of the logs from which the records below Next were exported.
-	// Plans written by older releases lack it.
+	// A stored plan may lack it.
 	Epochs map[string]Histories `json:"epochs,omitempty"`
 	// Diverged is like TablePlan.Diverged, for plain files. Generation counts the plans so far that had diverged ranges.
 	Diverged   []Range `json:"diverged,omitempty"`

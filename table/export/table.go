@@ -22,7 +22,7 @@ const (
 	keyTopic   = "firn.topic"
 	keyLayout  = "firn.layout"
 	keyColumns = "firn.columns"
-	// keyOptions is a backup of keyLayout, because earlier releases drop unknown options from keyLayout.
+	// keyOptions is a copy of keyLayout that some tables have. It is only read; see restoreOptions.
 	keyOptions = "firn.options"
 )
 

@@ -112,8 +112,8 @@ func (t *Table) withAllowedNames(schema columns.Schema) columns.Schema {
 	return schema.WithASCIINames(t.takenNames()...)
 }
 
-// separateNames repairs a table in which an older firn release gave a column the same name as a partition field. It
-// reports whether the table has changed.
+// separateNames repairs a table in which a column has the same name as a partition field. It reports whether the table
+// has changed.
 func (e *Export) separateNames(ctx context.Context) (changed bool, _ error) {
 	if e.Table == nil || e.Table.loaded == nil || !IsOwn(e.Table.loaded) {
 		return false, nil

@@ -16,7 +16,7 @@ import (
 	"github.com/firnlog/firn/table/rewrite"
 )
 
-// The values of Layout.TypeChanges. An empty value, as in a table created by an older firn release, means TypesOther.
+// The values of Layout.TypeChanges. An empty value, as in a stored layout without type_changes, means TypesOther.
 const (
 	TypesRewrite = "rewrite"
 	TypesAdd     = "add"

@@ -82,6 +82,8 @@ func TestAChangeOfTypeKeepsItsFilesIfAnotherCommitFollowsALostResponse(t *testin
 func TestValuesThatAnEarlierReleaseAddsToANewTableAreRepaired(t *testing.T) {
 	w := inferredTable(t, Layout{}, `{"n":1}`)
 	properties := maps.Clone(w.table().Properties)
+	same(t, properties[keyOptions], "")
+	properties[keyOptions] = properties[keyLayout] // the copy that some tables have
 	w.request.Layout.TypeChanges = TypesOther
 	w.add(0, `{"n":1.5}`)
 	w.export()

@@ -19,7 +19,7 @@ func TestPropertiesStopACatalogsDeletionsHoweverGCWasDisabled(t *testing.T) {
 		w := newKeyedWorld(t, 1)
 		w.alterAfterExport(iceberg.PropertyDeleteVersions, "true") // as firn creates a table in a REST catalog
 		if requested == "" {
-			w.alterAfterExport(iceberg.PropertyGC, "false") // by release 0.5, or by ALTER TABLE
+			w.alterAfterExport(iceberg.PropertyGC, "false") // as by ALTER TABLE
 		} else {
 			w.request.Layout.Properties = map[string]string{iceberg.PropertyGC: requested}
 		}

@@ -172,8 +172,8 @@ func (d *draft) affected(ctx context.Context, list []Manifest, change *Change, r
 	}
 	var searched []Manifest
 	for _, m := range list {
-		// Always rewrite a manifest that lacks counts, or that firn wrote without partition summaries. Release 0.5 omitted
-		// them for UUID partitions, and Redshift rejects such a manifest list.
+		// Always rewrite a manifest that lacks counts, or that firn wrote without partition summaries. Stored manifest
+		// lists may lack them for UUID partitions, and Redshift rejects such a list.
 		if m.uncounted || m.Partitions == nil && d.table.Named(m.Path) && d.table.Writable(int(m.SpecID)) {
 			affected[m.Path] = true
 		} else if removesDeletes[m.Content != 0] && !affected[m.Path] && !change.Unaffected[m.Path] {

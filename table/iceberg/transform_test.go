@@ -89,7 +89,7 @@ func TestPartitionSummariesOfUUIDsHoldInSignedAndUnsignedOrder(t *testing.T) {
 			if m.LiveFiles() != 4 || upper[0]-lower[0] != 0x50 || upper[8]-lower[8] != 0x50 || (lower[0]^upper[0]|(lower[8]^upper[8])) >= 0x80 {
 				t.Errorf("%d files from %x to %x", m.LiveFiles(), lower, upper)
 			}
-			list[i].Partitions = nil // as release 0.5 wrote it
+			list[i].Partitions = nil // a list without partition summaries
 		}
 		must(0, table.Storage.Write(t.Context(), must(table.Storage.Key(table.Current().ManifestList)), must(encodeList(table.Current(), list))))
 		table = must(once(t.Context(), open(bucket), fmt.Sprint(round), Change{}))

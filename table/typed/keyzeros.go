@@ -24,7 +24,7 @@ func (d *Decoder) compareKeyVersions(key *usedType) error {
 		return nil
 	}
 	versions, err := d.keyVersions(key)
-	if key.avro != nil && errors.Is(err, schema.ErrForbidden) { // earlier releases did not need this permission
+	if key.avro != nil && errors.Is(err, schema.ErrForbidden) { // listing the versions of Avro keys is optional
 		versions, err = []*root{key.root}, nil
 	}
 	if err != nil {

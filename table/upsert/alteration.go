@@ -26,8 +26,8 @@ type alteration struct {
 type tableAlterations struct {
 	source string
 	list   []alteration
-	// unnamed is used instead of list for rows without a firn.source header, which an older firn release wrote. Such rows
-	// predate the History, so they may already have a field that it considers new.
+	// unnamed is used instead of list for rows without a firn.source header. Such rows predate the History, so they may
+	// already have a field that it considers new.
 	unnamed []alteration
 }
 

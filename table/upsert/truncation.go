@@ -62,8 +62,8 @@ func (c *Changes) truncates(old *oldRow) (certainly, perhaps bool) {
 	return false, perhaps
 }
 
-// isFrom reports whether a row is from a source table. known is false if it cannot tell, because rows written by
-// earlier releases do not name their source table.
+// isFrom reports whether a row is from a source table. known is false if it cannot tell, because a row without a
+// firn.source header does not name its source table.
 func (c *Changes) isFrom(source string, old *oldRow) (is, known bool) {
 	if source == "" || len(old.source) > 0 {
 		return source == "" || source == string(old.source), true

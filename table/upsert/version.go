@@ -119,7 +119,7 @@ func (v *version) take(l *layout, from *version, doubtful bool, accept func(own,
 			continue
 		}
 		if own.state == sought && theirs.state == found && l.agree(v.row, from.row, own.field) {
-			theirs.state = placeholder // the older row has the placeholder too, but an earlier release did not mark it
+			theirs.state = placeholder // the older row has the placeholder too, but was stored without a mark
 		} else if doubtful {
 			theirs.state = max(theirs.state, uncertain)
 		}
