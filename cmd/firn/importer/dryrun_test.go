@@ -3,12 +3,9 @@
 package importer
 
 import (
-	"fmt"
 	"os"
 	"strings"
 	"testing"
-
-	"github.com/firnlog/firn/internal/feature"
 )
 
 func TestDryRunReportsTheImportAndChangesNothing(t *testing.T) {
@@ -71,12 +68,10 @@ func TestExpiryNotesNameWhatKeepsOldRecords(t *testing.T) {
 			t.Errorf("%+v: %s", e, said)
 		}
 	}
-	for level, late := range map[int]bool{feature.ImportMarkerTimes - 1: true, feature.ImportMarkerTimes: false} {
-		s := newSite(t, fmt.Sprint("firn.initial.version=", level))
-		save(t, "a", `{"at":"2013-01-01"}`)
-		if _, said, status := s.try("import t a --create --time at"); status != 0 ||
-			strings.Contains(said, markers) != late || !strings.Contains(said, "another 365 days") {
-			t.Errorf("level %d: %s", level, said)
-		}
+	s := newSite(t)
+	save(t, "a", `{"at":"2013-01-01"}`)
+	if _, said, status := s.try("import t a --create --time at"); status != 0 ||
+		strings.Contains(said, markers) || !strings.Contains(said, "another 365 days") {
+		t.Error(said)
 	}
 }

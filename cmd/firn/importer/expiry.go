@@ -1,7 +1,6 @@
 package importer
 
 import (
-	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -10,7 +9,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/firnlog/firn/cmd/firn/cli"
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/human"
 	"github.com/firnlog/firn/internal/records"
 )
@@ -20,7 +18,7 @@ type expiry struct {
 	deletes     bool // retention applies to the topic, and counts from the timestamps that a producer sets
 	finite      bool
 	segmentMs   int64
-	lateMarkers bool // transaction markers carry the broker's time
+	lateMarkers bool // transaction markers carry the broker's time, as on Apache Kafka
 }
 
 func expiryOf(client *cli.Session, settings []kadm.Config, rules records.TopicRules) expiry {
@@ -28,7 +26,7 @@ func expiryOf(client *cli.Session, settings []kadm.Config, rules records.TopicRu
 	return expiry{
 		deletes: !rules.AppendTime && strings.Contains(textIn(settings, "cleanup.policy"), "delete"),
 		finite:  rules.RetentionMs != records.Unlimited, segmentMs: numberIn(settings, "segment.ms"),
-		lateMarkers: level < feature.ImportMarkerTimes,
+		lateMarkers: level == 0,
 	}
 }
 
@@ -39,9 +37,8 @@ func (e expiry) notes(created bool) (notes []string) {
 		return nil
 	}
 	if e.lateMarkers {
-		notes = append(notes, fmt.Sprintf("transaction markers delay retention: on Apache Kafka and below firn's feature "+
-			"level %d, they carry today's time, so retention.ms counts from now for these records; `firn topic trim` "+
-			"deletes them sooner", feature.ImportMarkerTimes))
+		notes = append(notes, "transaction markers delay retention: on Apache Kafka, they carry today's time, so "+
+			"retention.ms counts from now for these records; `firn topic trim` deletes them sooner")
 	}
 	if e.segmentMs > 0 && (e.finite || e.lateMarkers || created) {
 		span := (time.Duration(min(e.segmentMs, dayMs)) * time.Millisecond).String()

@@ -53,7 +53,7 @@ func (in *input) tag() string {
 }
 
 // takeFingerprints reads all local files. It hashes their whole content, so that a file that differs only in the middle
-// is not mistaken for one already imported. If the topic exists, it also finds the names that release 0.6 gave them.
+// is not mistaken for one already imported. If the topic exists, it also finds the names of version 1 positions.
 func (j *job) takeFingerprints(ctx context.Context, exists bool) error {
 	var kept atomic.Int64
 	take := func(ctx context.Context, inputs []*input) (struct{}, error) {

@@ -117,10 +117,10 @@ func Command() *cobra.Command {
 func (r *request) addReadingFlags(flags *pflag.FlagSet) {
 	flags.StringVar((*string)(&r.layout), "layout", string(autoLayout),
 		"auto; connect for the tree of Kafka Connect's S3 sink; dump for the output of firn consume -f json or kcat -J; "+
-			"or plain to take each row as a value, and files in byte order")
+			"or plain to take each row as a value")
 	flags.StringVar(&r.reading.Format, "input-format", "", "csv, jsonl or json (default detected from the content)")
 	flags.StringVar(&r.encoding, "encoding", "",
-		"text encoding, such as latin1, windows-1251 or shift-jis (default UTF-8 or UTF-16)")
+		"encoding of text without a byte order mark, such as latin1, utf-16le, windows-1251 or shift-jis (default UTF-8)")
 	flags.StringVar(&r.reading.Array, "rows", "", "JSON: field of the outer object that holds the array of rows")
 	flags.StringVar(&r.delimiter, "delimiter", "",
 		"CSV: character between values, such as ; or \\t (default detected from the content)")

@@ -218,7 +218,7 @@ func find(t *testing.T, args ...string) ([]*input, error) {
 	return findInputs(t.Context(), new(archive.Finder), args, nil)
 }
 
-// oldGroup returns the group in which release 0.6 stores the position of a file without directory fields.
+// oldGroup returns the group with the version 1 position of a file without directory fields.
 func oldGroup(t *testing.T, name string, topic target, id string) string {
 	t.Helper()
 	inputs, err := find(t, name)

@@ -30,7 +30,7 @@ type input struct {
 	fingerprint
 	formerPath [5]byte          // the path of its entry, if a repair has renamed it
 	head       uint32           // the checksum of its first row, if the survey has read that
-	oldName    string           // the name under which release 0.6 knows the content; empty if it cannot know it
+	oldName    string           // the name of the content in a version 1 position; empty if it cannot have one
 	sums       map[int64]uint32 // the results of sumRows, by row
 	placement
 	at, committed progress // after the last row sent, and in the last commit

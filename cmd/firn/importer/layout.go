@@ -86,8 +86,7 @@ func (j *job) chooseLayout(ctx context.Context, h history) (err error) {
 	switch {
 	case len(j.singles) > 0:
 		if j.found = keptPlainLayout; j.layout != plainLayout {
-			j.note("an earlier release has begun this import, so the files are read as it did: with --layout plain, " +
-				"and in byte order")
+			j.note("an earlier release has begun this import, so the files are read as it did: with --layout plain")
 		}
 	case j.layout != autoLayout:
 		j.found = j.layout
@@ -96,9 +95,8 @@ func (j *job) chooseLayout(ctx context.Context, h history) (err error) {
 	case h.plainSoFar:
 		j.found, j.warnOfPlain = keptPlainLayout, true
 	}
-	if j.reading.RejectCutRow = j.readsAsBefore(); !j.readsAsBefore() {
-		sortNaturally(j.inputs)
-	}
+	j.reading.RejectCutRow = j.layout == plainLayout || len(j.singles) > 0
+	sortNaturally(j.inputs)
 	names := newSinkNames()
 	isSink := slices.ContainsFunc(j.inputs, names.detect)
 	switch {
@@ -116,9 +114,6 @@ func (j *job) chooseLayout(ctx context.Context, h history) (err error) {
 	}
 	return err
 }
-
-// readsAsBefore reports whether the run reads its files exactly as release 0.6 does.
-func (j *job) readsAsBefore() bool { return j.layout == plainLayout || len(j.singles) > 0 }
 
 // keepPlain records that files of another layout are read as plain ones.
 func (j *job) keepPlain(detected layout) {
@@ -173,11 +168,8 @@ func (j *job) layoutName() layout {
 
 // order describes the order in which the inputs are read.
 func (j *job) order() string {
-	switch {
-	case j.found == connectLayout:
+	if j.found == connectLayout {
 		return "partition and offset"
-	case j.readsAsBefore():
-		return "byte"
 	}
 	return "natural"
 }

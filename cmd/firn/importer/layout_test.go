@@ -32,16 +32,16 @@ func (u *user) result(line string, status int, says ...string) (result imported)
 	return result
 }
 
-func TestOrderIsNaturalWithinAnArgumentUnlessTheLayoutIsPlain(t *testing.T) {
+func TestOrderIsNaturalWithinAnArgument(t *testing.T) {
 	u := newUser(t)
 	for _, name := range []string{"z", "d/9/b", "d/10/a", "d/4999", "d/14999"} {
 		save(t, name+".json", fmt.Sprintf(`{"f":%q}`, name))
 	}
 	u.firn("import natural z.json d --create --value f", 0, "layout plain: 5 files in natural order")
 	u.has("natural", "%v", "z\nd/9/b\nd/10/a\nd/4999\nd/14999\n")
-	u.firn("import bytes z.json d --create --value f --layout plain", 0, "in byte order")
-	u.has("bytes", "%v", "z\nd/10/a\nd/14999\nd/4999\nd/9/b\n")
-	u.firn("import bytes d --layout tree", 2, "auto, plain, connect or dump")
+	u.firn("import plain z.json d --create --value f --layout plain", 0, "in natural order")
+	u.has("plain", "%v", "z\nd/9/b\nd/10/a\nd/4999\nd/14999\n")
+	u.firn("import plain d --layout tree", 2, "auto, plain, connect or dump")
 }
 
 func sinkName(folder string, partition, offset int, ending string) string {
@@ -216,7 +216,7 @@ func TestLayoutStaysPlainAfterAnEmptyFile(t *testing.T) {
 	save(t, "1.json", dumpedRow("x", 1))
 	save(t, "2.json", "")
 	save(t, "3.json", dumpedRow("x", 3))
-	_, err := s.admin.DeleteGroup(s.Context(), s.imports("t 1.json --layout plain")) // envelopes without a page, as from 0.6
+	_, err := s.admin.DeleteGroup(s.Context(), s.imports("t 1.json --layout plain")) // envelopes without a page
 	s.must(err)
 	s.firn("import t 2.json", 0)
 	if got := s.result("t 3.json", 0).Layout; got != plainLayout {

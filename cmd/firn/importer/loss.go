@@ -91,8 +91,7 @@ func (a *audit) findLoss(l *ledger, partitions int32) (loss, error) {
 	return found, nil
 }
 
-// judgeUnmarked looks for lost records when the position was written by an earlier release. Such a position has only a
-// record count, and no offset ranges (marks).
+// judgeUnmarked looks for lost records when a version 1 position has only a record count, and no offset ranges (marks).
 func (a *audit) judgeUnmarked(sent int64, partitions int32) (found loss, err error) {
 	logs, err := a.logEnds(allPartitions(partitions))
 	if err != nil {

@@ -84,7 +84,7 @@ func (s *site) imports(line string) string {
 	return done.Files[0].Group
 }
 
-// importsAsBefore imports a file, and returns the group that release 0.6 would have used. The file has no position then.
+// importsAsBefore imports a file, and returns the group for a version 1 position. The file has no position then.
 func (s *site) importsAsBefore(topic, name string) string {
 	_, err := s.admin.DeleteGroup(s.Context(), s.imports(topic+" "+name))
 	s.must(err)

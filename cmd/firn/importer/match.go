@@ -75,7 +75,7 @@ func indexEntries(pages []*page) map[fingerprint]storedEntry {
 func (j *job) match(pages []*page) (used []*page) {
 	index := indexEntries(pages)
 	for _, in := range j.matchContent(index) {
-		// As in release 0.6, a file that has changed after its whole import is a new file.
+		// A local file that has changed after its whole import is a new file, such as a nightly snapshot.
 		known := index[fingerprint{path: cmp.Or(in.formerPath, in.path)}]
 		if known.entry != nil && (!known.done || known.cut || in.remote() || in.sink != nil) && in.take(known) {
 			in.changed = true

@@ -130,7 +130,7 @@ func TestChangedObjectAddsOnlyRowsThatAreNew(t *testing.T) {
 	}
 }
 
-// begunBefore leaves what release 0.6 does when it has committed some rows of a file, and is killed while it sends more.
+// begunBefore leaves a version 1 position with some committed rows of a file, and an open transaction with more.
 func (s *site) begunBefore(name string, committed, open []string, done bool) {
 	group := s.oldGroup("t", name)
 	old := s.connect(kgo.TransactionalID(group))
@@ -164,12 +164,12 @@ func TestImportOfAnEarlierReleaseIsFinishedAsItBegan(t *testing.T) {
 		s.begunBefore("d/t+0+1.json", []string{"[1]", "[2]"}, nil, true)
 		s.begunBefore("d/t+0+5.json", committed, []string{"[aborted]"}, false)
 		const line = "t d --input-format jsonl"
-		result := s.result(line, 0, "an earlier release has begun", "byte order")
-		if result.Layout != plainLayout || result.Earlier != int64(2+len(committed)) || result.Files[2].Group != s.oldGroup("t", "d/t+0+5.json") {
+		result := s.result(line, 0, "an earlier release has begun")
+		if result.Layout != plainLayout || result.Earlier != int64(2+len(committed)) || result.Files[1].Group != s.oldGroup("t", "d/t+0+5.json") {
 			t.Errorf("%+v", result)
 		}
 		s.firn("import "+line, 0, "imported 0 records", "7 in earlier runs")
-		s.has("t", "%v", "[1]\n[2]\n[3]\n[4]\n[5]\n[6]\n[7]\n")
+		s.has("t", "%v", "[1]\n[2]\n[3]\n[4]\n[5]\n[7]\n[6]\n")
 	}
 }
 

@@ -65,7 +65,7 @@ type page struct {
 	*ledger
 	entries []*entry
 	layout  layout
-	single  bool // the ledger is the position of one file, as release 0.6 stores it
+	single  bool // the ledger is the version 1 position of one file
 }
 
 // users returns the inputs of this run that have an entry in the page.

@@ -10,8 +10,7 @@ import (
 const (
 	// namePrefix is the prefix of every group id and transactional id, so that prefixed ACLs can cover all imports.
 	namePrefix = kafka.ImportPrefix
-	// singleVersion is the position of a Writer, or of one file that release 0.6 or an earlier one began. pageVersion is
-	// that of a page.
+	// singleVersion is the position of a Writer, or of one file outside a page. pageVersion is that of a page.
 	singleVersion = 1
 	pageVersion   = 2
 )
@@ -25,8 +24,8 @@ type position struct {
 	Rejected      int64 `json:"rejected"`
 	RejectedBytes int64 `json:"rejected_bytes"`
 	Done          bool  `json:"done"`
-	// Marked is how many of Records lie in the stored offset ranges (marks). It is less than Records if an earlier
-	// release, which stored no marks, began the import.
+	// Marked is how many of Records lie in the stored offset ranges (marks). It is less than Records if the import
+	// began with a position without marks.
 	Marked int64 `json:"marked,omitempty"`
 	// State is the state that a Writer saves with each commit. It is split into chunks for storage, and MoreState is the
 	// number of chunks stored in additional consumer groups.

@@ -38,7 +38,7 @@ type job struct {
 	inputs    []*input
 	runName   string             // the transactional id; empty until the topic exists
 	resuming  bool               // inputs has only the unfinished ones, which the run claims again after an outage
-	singles   map[*input]*ledger // the positions of release 0.6
+	singles   map[*input]*ledger // the version 1 positions
 	counted   []marks            // the offset ranges of all positions that the run has read
 
 	found       layout // the layout in which the inputs are read; empty while that is open
@@ -174,7 +174,7 @@ func (j *job) prepareTopic(reader *producer, found survey, exists bool) error {
 	return nil
 }
 
-// sendAll first finishes the files that an earlier release has begun, and then sends the others.
+// sendAll first finishes the files that have a version 1 position, and then sends the others.
 func (j *job) sendAll(ctx context.Context, p *producer) error {
 	var others []*input
 	for _, in := range j.pending() {

@@ -12,7 +12,7 @@ import (
 // listing of groups has. See probedPages.
 const probedFiles = 1000
 
-// findSingles returns the positions that release 0.6 or an earlier one has stored for the inputs, one for each file.
+// findSingles returns the version 1 positions of the inputs, one for each file.
 // The name of such a position covers the content and any fields taken from the path, such as day=1. If an earlier run
 // imported the content without those fields, the first file with that content has that run's position.
 func (j *job) findSingles(p *producer, listed []string) (map[*input]*ledger, error) {
@@ -53,7 +53,7 @@ func (j *job) findSingles(p *producer, listed []string) (map[*input]*ledger, err
 	return singles, err
 }
 
-// oldGroups returns the groups in which release 0.6 looks for the input's position, in that order.
+// oldGroups returns the groups that may have the input's version 1 position, in the order of preference.
 func (in *input) oldGroups() []string {
 	switch {
 	case in.oldName == "":
@@ -77,8 +77,8 @@ func (in *input) placeSingle(l ledger) {
 	in.page = &page{ledger: &l, entries: []*entry{in.entry}, single: true}
 }
 
-// finishSingle imports the rest of a file under its old position and transactional id, so that this run and one of
-// release 0.6 fence each other.
+// finishSingle imports the rest of a file under its version 1 position and that position's transactional id, which
+// fences the run that began it.
 func (j *job) finishSingle(ctx context.Context, in *input) error {
 	p, l, err := j.takeOver(ctx, in.page.group)
 	if err != nil {

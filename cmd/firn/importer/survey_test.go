@@ -24,5 +24,5 @@ func TestSurveyLeavesNoFileWithoutTheCheckOfItsFields(t *testing.T) {
 		save(t, fmt.Sprintf("d/%03d.json", n), fmt.Sprintf(`{"id":%d}`, n))
 	}
 	save(t, "d/z.json", `{"user":1}`)
-	u.firn("import t d --create --key id", 1, `none of the first rows has a field "id"`) // as release 0.6 does
+	u.firn("import t d --create --key id", 1, `none of the first rows has a field "id"`)
 }
