@@ -1,7 +1,6 @@
 package clientconfig
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -111,7 +110,10 @@ func readToken(file string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	data, _ = io.ReadAll(textfile.NewReader(bytes.NewReader(data))) // reading from memory cannot fail
+	data = textfile.Decode(data)
+	if err := textfile.Check(data); err != nil {
+		return "", fmt.Errorf("%s: %w", file, err)
+	}
 	words := strings.Fields(string(data))
 	if len(words) != 1 {
 		return "", fmt.Errorf("%s must contain one token and nothing else", file)

@@ -1,11 +1,13 @@
 package jaas
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/firnlog/firn/internal/properties"
+	"github.com/firnlog/firn/internal/textfile"
 )
 
 // File holds the login modules of each section of a JAAS file, such as KafkaServer.
@@ -36,7 +38,7 @@ func ReadFile(name string) (File, error) {
 	}
 	file, err := parseFile(text)
 	if err != nil {
-		return nil, fmt.Errorf("JAAS file %s: %w", name, err)
+		return nil, fmt.Errorf("JAAS file %s: %w", name, cmp.Or(textfile.Check([]byte(text)), err))
 	}
 	return file, nil
 }

@@ -5,8 +5,12 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/magiconair/properties"
+	"golang.org/x/text/encoding/charmap"
+
+	"github.com/firnlog/firn/internal/textfile"
 )
 
 // Entry is one property.
@@ -15,11 +19,19 @@ type Entry struct {
 	Origin      string // file and line, for messages
 }
 
-// Parse returns the properties in data, in order. name is the file name for messages. ${…} is not expanded.
+// Parse returns the properties in data, in order. name is the file name for messages. ${…} is not expanded. Invalid
+// UTF-8 is read as Latin-1, as in Java.
 func Parse(name string, data []byte) ([]Entry, error) {
+	text := textfile.Decode(data)
+	if !utf8.Valid(text) {
+		text, _ = charmap.ISO8859_1.NewDecoder().Bytes(text) // every byte is a character
+	}
+	if err := textfile.Check(text); err != nil {
+		return nil, fmt.Errorf("%s %w", name, err)
+	}
 	loader := properties.Loader{Encoding: properties.UTF8, DisableExpansion: true}
 	var entries []Entry
-	for line := range logicalLines(decodeText(data)) {
+	for line := range logicalLines(text) {
 		origin := fmt.Sprintf("%s line %d", name, line.number)
 		parsed, err := loader.LoadBytes(line.text)
 		if err != nil {

@@ -10,6 +10,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/firnlog/firn/internal/textfile"
 )
 
 const (
@@ -145,6 +147,9 @@ func (p *Providers) property(r reference) (string, error) {
 		return "", err
 	}
 	entries, err := Parse(r.path, data)
+	if errors.Is(err, textfile.ErrNotUTF8) {
+		return "", err
+	}
 	if err != nil {
 		return "", fmt.Errorf("%s is not a properties file", r.path) // the parser's error may quote secrets
 	}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -75,45 +76,28 @@ func endOf(lines *bufio.Scanner, read int64) error {
 type lineInput struct {
 	lines     *bufio.Scanner
 	separator []byte // nil: the whole line is the value
-	exact     bool   // a delimiter was given, so the input may be binary and is not converted to UTF-8
 	read      int64
-	note      func(text string) // reports a warning; set to nil after the first one
+	note      func(text string) // warns of text that is not UTF-8; nil after that, and if the input may be binary
 }
 
 func newLineInput(in io.Reader, form TextForm, note func(text string)) *lineInput {
-	l := &lineInput{separator: form.Separator, exact: form.Delimiter != nil, note: note}
-	if l.exact {
-		l.lines = newLines(in, splitAt(form.Delimiter))
-	} else {
-		l.lines = newLines(textfile.NewReader(in), bufio.ScanLines)
+	if form.Delimiter != nil {
+		return &lineInput{lines: newLines(in, splitAt(form.Delimiter)), separator: form.Separator}
 	}
-	return l
+	return &lineInput{lines: newLines(liveText(in), bufio.ScanLines), separator: form.Separator, note: note}
 }
 
-// doubtAbout returns a warning if a line seems to be wrongly encoded, or "". Some checks apply only to the first line.
-func (l *lineInput) doubtAbout(line []byte) string {
-	if l.exact {
-		if l.read == 1 && textfile.HasMark(line) {
-			return "the input starts with a byte order mark, which is sent because --delimiter keeps every byte"
-		}
-		return ""
+// liveText is textfile.NewReader for input that may arrive line by line. That reader would hold back a first line of
+// one letter, so it is left out if the input starts with ASCII.
+func liveText(in io.Reader) io.Reader {
+	buffered := bufio.NewReader(in)
+	switch first, err := buffered.Peek(1); {
+	case err == io.EOF: // a terminal reports it only once
+		return bytes.NewReader(nil)
+	case err == nil && first[0] < utf8.RuneSelf:
+		return buffered
 	}
-	if at := textfile.NotUTF8(line); at >= 0 {
-		return fmt.Sprintf("line %d is not UTF-8 (byte 0x%02X): such text is sent unchanged; convert it with iconv",
-			l.read, line[at])
-	}
-	if textfile.HasMark(line) {
-		return fmt.Sprintf("line %d starts with a byte order mark, which is sent: pass concatenated files separately, each "+
-			"with --input", l.read)
-	}
-	switch {
-	case l.read > 1:
-	case bytes.IndexByte(line, 0) >= 0:
-		return "line 1 contains zero bytes, which are sent: if it is UTF-16, save it with a byte order mark, or as UTF-8"
-	case bytes.IndexByte(line, '\r') >= 0:
-		return `line 1 contains carriage returns, which are sent: if they end lines, use --delimiter '\r'`
-	}
-	return ""
+	return textfile.NewReader(buffered)
 }
 
 func (l *lineInput) Next() (*kgo.Record, error) {
@@ -125,11 +109,9 @@ func (l *lineInput) Next() (*kgo.Record, error) {
 	// Copy the line, because the scanner reuses its buffer. The copy is never nil, so that an empty line does not become a
 	// null value.
 	line := append([]byte{}, l.lines.Bytes()...)
-	if l.note != nil {
-		if doubt := l.doubtAbout(line); doubt != "" {
-			l.note(doubt)
-			l.note = nil
-		}
+	if l.note != nil && !textfile.Valid(line) {
+		l.note(fmt.Sprintf("line %d is not UTF-8: such text is sent unchanged; convert it with iconv", l.read))
+		l.note = nil
 	}
 	if l.separator == nil {
 		record.Value = line

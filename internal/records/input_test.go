@@ -137,11 +137,9 @@ func TestTimesOfJSONRecords(t *testing.T) {
 func TestStrangeInputIsToldOnce(t *testing.T) {
 	for _, test := range []struct{ name, format, delimiter, in, want string }{
 		{"plain text", FormatText, "", "a\nb\n", ""},
-		{"Latin-1", FormatText, "", "a\ncaf\xe9\nno\xebl\n", "line 2 is not UTF-8 (byte 0xE9)"},
-		{"UTF-16 without a mark", FormatText, "", "a\x00\n\x00b\x00\n\x00", "if it is UTF-16"},
-		{"lines of old Macintoshes", FormatText, "", "a\rb\r", `use --delimiter '\r'`},
+		{"Latin-1", FormatText, "", "a\ncaf\xe9\nno\xebl\n", "line 2 is not UTF-8"},
+		{"UTF-16 without a mark", FormatText, "", "a\x00\n\x00b\x00\n\x00", "line 1 is not UTF-8"},
 		{"any bytes with a delimiter", FormatText, ";", "a\r\n\xe9\x00;\xff;", ""},
-		{"a mark with a delimiter", FormatText, `\n`, "\ufeffa\n\ufeffb\n", "the input starts with a byte order mark"},
 		{"a layout and lines of Windows", `%v\n`, "", "a\r\nb\r\n", "the first value ends with a carriage return"},
 		{"any bytes with a layout of sizes", `%V{byte}%v`, "", "\x01\r", ""},
 	} {
@@ -165,6 +163,17 @@ func TestStrangeInputIsToldOnce(t *testing.T) {
 	}
 }
 
+func TestTheFirstLineIsReadBeforeMoreIsTyped(t *testing.T) {
+	for _, line := range []string{"\n", "a\n", "é\n", "\ufeffa\n"} {
+		typed, keys := io.Pipe()
+		go io.WriteString(keys, line)
+		record, err := newLineInput(typed, TextForm{}, nil).Next()
+		if err != nil || string(record.Value) != strings.Trim(line, "\ufeff\n") {
+			t.Errorf("%q: %v, %v", line, record, err)
+		}
+	}
+}
+
 // TestNothingIsMisreadInSilence: what is sent is what the input says, or the user hears of it.
 func TestNothingIsMisreadInSilence(t *testing.T) {
 	for _, test := range []struct{ name, format, delimiter, in, want string }{
@@ -174,7 +183,6 @@ func TestNothingIsMisreadInSilence(t *testing.T) {
 			`line 1: header key: \ud83d is an unpaired surrogate`},
 		{"whole characters in JSON", FormatJSON, "", `{"value":"\ud83d\ude00 \\udcff \u00e9\ufffd"}`,
 			"😀 \\udcff é\ufffd;EOF"},
-		{"joined files with marks", FormatText, "", "\ufeffa\r\n\ufeffb\r\n", "a;line 2 starts with a byte order mark"},
 		{"a layout and any bytes", `%v\x00`, `\n`, "\xff\xfe\x01\x02\r\x00", "\xff\xfe\x01\x02\r;EOF"},
 	} {
 		t.Run(test.name, func(t *testing.T) {

@@ -104,10 +104,8 @@ func (j *jsonInput) explain(err error) error {
 		err = fmt.Errorf("%q must not be %s", wrongType.Field, withArticle(wrongType.Value))
 	case errors.Is(err, io.ErrUnexpectedEOF):
 		err = errors.New("the JSON object is not terminated: check whether the file is truncated")
-	case errors.Is(err, encoding.ErrInvalidUTF8):
+	case errors.Is(err, encoding.ErrInvalidUTF8), strings.Contains(err.Error(), `'\x00'`): // zero bytes, as in UTF-16
 		err = errors.New("it is not UTF-8, which JSON requires: convert it with iconv, or encode binary data as base64")
-	case strings.Contains(err.Error(), `'\x00'`):
-		err = errors.New("it contains zero bytes: if it is UTF-16, save it with a byte order mark, or as UTF-8")
 	case strings.HasPrefix(err.Error(), "json: unknown field"):
 		err = fmt.Errorf("%s: the fields are %s",
 			strings.TrimPrefix(err.Error(), "json: "), strings.Join(inputFields(), ", "))

@@ -132,7 +132,7 @@ func TestWrongJSONLinesAreRefused(t *testing.T) {
 		{`{"value":"v","vlaue":"w"}`, `unknown field "vlaue": the fields are topic, partition, offset, `},
 		{`{"value":{},"value_encoding":"base64"}`, "a base64 value must be a string"},
 		{"{\"value\":\"caf\xe9\"}", "line 1: it is not UTF-8, which JSON requires"},
-		{"{\x00}\x00", "if it is UTF-16, save it with a byte order mark"},
+		{"{\x00}\x00", "it is not UTF-8, which JSON requires: convert it"},
 		{`[{"value":"v"}`, "the JSON array is not terminated"},
 		{`[{"value":"v"}] {"value":"w"}`, "unexpected data after the JSON array"},
 		{`[{"value":"v"},`, "the JSON array is not terminated"},

@@ -8,8 +8,6 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
-
-	"github.com/firnlog/firn/internal/textfile"
 )
 
 // layoutInput reads records with a kgo percent layout.
@@ -26,7 +24,7 @@ func newLayoutInput(in io.Reader, layout string, form TextForm, note func(text s
 	l.exact = form.Delimiter != nil || strings.Contains(l.verbs, "%K") || strings.Contains(l.verbs, "%V") ||
 		strings.Contains(l.verbs, "%T")
 	if !l.exact {
-		in = textfile.NewReader(in)
+		in = liveText(in)
 	}
 	var err error
 	if l.reader, err = kgo.NewRecordReader(in, layout); err != nil {

@@ -1,7 +1,4 @@
-// Package textfile reads text files as people save them. NewReader skips a byte order mark and decodes the UTF-16 or
-// UTF-32 that the mark announces. It never guesses: without a mark, all bytes pass unchanged. NotUTF8 finds the first
-// byte that is not UTF-8, so that the caller can decide. Code that reads a file or standard input as text uses it.
-//
-//	text, err := io.ReadAll(textfile.NewReader(file))
-//	if textfile.NotUTF8(text) >= 0 { … } // Latin-1, a notice, an error: whatever is right for this kind of file
+// Package textfile turns the bytes of a user's text file into UTF-8. It never guesses: a byte order mark or a named
+// encoding decides, and without either, all bytes pass unchanged. Code that reads a file or standard input as text uses
+// it, and then rejects what is not UTF-8 with Check.
 package textfile

@@ -1,39 +1,38 @@
 package textfile
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
 	"golang.org/x/text/encoding"
 	"golang.org/x/text/encoding/charmap"
-	"golang.org/x/text/encoding/japanese"
-	"golang.org/x/text/encoding/korean"
-	"golang.org/x/text/encoding/simplifiedchinese"
-	"golang.org/x/text/encoding/traditionalchinese"
+	"golang.org/x/text/encoding/htmlindex"
 	"golang.org/x/text/encoding/unicode"
 )
 
-// Encoding finds a character encoding by a common name. For UTF-8 and ASCII, it returns an encoding that changes no
-// bytes.
+// Encoding finds a character encoding by its name on the web, where Latin-1 means Windows-1252, or by another common
+// name. For UTF-8 and ASCII, it returns encoding.Nop, so that invalid bytes are kept for the caller to reject.
 func Encoding(name string) (encoding.Encoding, error) {
 	short := strings.NewReplacer("-", "", "_", "", " ", "",
 		"windows code page", "cp", "ibm code page", "cp", "windows", "cp", "ibm", "cp")
 	wanted := short.Replace(strings.ToLower(name))
-	utf16 := unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM)
-	if found, ok := map[string]encoding.Encoding{
-		"utf8": encoding.Nop, "ascii": encoding.Nop,
-		"utf16": utf16, "utf16le": utf16, "utf16be": unicode.UTF16(unicode.BigEndian, unicode.IgnoreBOM),
-		// Files labelled Latin-1 are usually Windows-1252, with its euro sign and quotes.
-		"latin1": charmap.Windows1252, "iso88591": charmap.Windows1252,
-		"latin2": charmap.ISO8859_2, "latin9": charmap.ISO8859_15, "macroman": charmap.Macintosh,
-		"shiftjis": japanese.ShiftJIS, "sjis": japanese.ShiftJIS, "cp932": japanese.ShiftJIS, "eucjp": japanese.EUCJP,
-		"gbk": simplifiedchinese.GBK, "gb2312": simplifiedchinese.GBK, "cp936": simplifiedchinese.GBK,
-		"gb18030": simplifiedchinese.GB18030, "big5": traditionalchinese.Big5, "cp950": traditionalchinese.Big5,
-		"euckr": korean.EUCKR, "cp949": korean.EUCKR,
-	}[wanted]; ok {
+	alias := map[string]string{
+		"ascii": "utf8", "usascii": "utf8", "utf16": "utf-16", "utf16le": "utf-16le", "utf16be": "utf-16be",
+		"latin9": "l9", "macroman": "macintosh", "shiftjis": "sjis", "cp932": "sjis", "eucjp": "euc-jp",
+		"cp936": "gbk", "cp950": "big5", "euckr": "euc-kr", "cp949": "euc-kr",
+	}
+	found, err := htmlindex.Get(cmp.Or(alias[wanted], wanted))
+	if err != nil {
+		found, err = htmlindex.Get(name)
+	}
+	switch {
+	case found == unicode.UTF8:
+		return encoding.Nop, nil
+	case err == nil && found != encoding.Replacement:
 		return found, nil
 	}
-	for _, known := range charmap.All {
+	for _, known := range charmap.All { // the web lacks the code pages of DOS and mainframes
 		if short.Replace(strings.ToLower(fmt.Sprint(known))) == wanted {
 			return known, nil
 		}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"slices"
 
@@ -63,13 +62,10 @@ func readUserList(fsys vfs.FS, name string) ([]access.Credential, error) {
 		return nil, nil
 	}
 	data, err := vfs.ReadFile(fsys, name)
-	if err == nil {
-		data, err = io.ReadAll(textfile.NewReader(bytes.NewReader(data)))
-	}
 	if err != nil {
 		return nil, err
 	}
-	return login.ParseUserList(string(data))
+	return login.ParseUserList(string(textfile.Decode(data)))
 }
 
 // addFirstUsers adds the bootstrap users if the cluster has no users. If several nodes try, only one succeeds.

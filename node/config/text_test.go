@@ -46,14 +46,17 @@ func TestAPropertiesFileIsReadAsEditorsSaveIt(t *testing.T) {
 		"UTF-8 with a mark":            []byte("\uFEFF" + text),
 		"UTF-16, little end first":     append([]byte{0xFF, 0xFE}, wide(binary.LittleEndian)...),
 		"UTF-16, big end first":        append([]byte{0xFE, 0xFF}, wide(binary.BigEndian)...),
-		"UTF-16 without a mark":        wide(binary.LittleEndian),
-		"the same, the big end first":  wide(binary.BigEndian),
 		"Latin-1, or Windows' variant": []byte(strings.ReplaceAll(text, "\u00e9", "\xe9")),
 	} {
 		cfg := load(t, Sources{FileName: "f", File: data})
 		if cfg.Topics.DefaultPartitions != 3 || cfg.Rack != "caf\u00e9" || originOf(t, cfg, "broker.rack") != "f line 2" {
 			t.Errorf("%s: %d partitions, rack %q from %s", name, cfg.Topics.DefaultPartitions, cfg.Rack,
 				originOf(t, cfg, "broker.rack"))
+		}
+	}
+	for _, unmarked := range [][]byte{wide(binary.LittleEndian), wide(binary.BigEndian)} {
+		if _, err := parseFile("f", unmarked); err == nil || !strings.Contains(err.Error(), "f line 1 is not UTF-8: save") {
+			t.Errorf("%q: %v", unmarked, err)
 		}
 	}
 }

@@ -10,7 +10,6 @@ import (
 	"unicode/utf8"
 
 	"golang.org/x/text/encoding"
-	"golang.org/x/text/encoding/unicode"
 
 	"github.com/firnlog/firn/internal/textfile"
 )
@@ -18,6 +17,8 @@ import (
 var (
 	errNotUTF8  = errors.New("it is not UTF-8: specify the file's encoding, such as --encoding windows-1252")
 	errEncoding = errors.New("it has bytes that are invalid in its encoding: check --encoding")
+	errZeros    = errors.New("it has zero bytes, so it is neither UTF-8 text nor Parquet nor Avro: for UTF-16 without " +
+		"a byte order mark, pass --encoding utf-16le or utf-16be, and convert UTF-32 with iconv")
 )
 
 // replacement is the Unicode replacement character, which a decoder substitutes for invalid bytes.
@@ -35,6 +36,11 @@ func (r *Reader) openText(raw *bufio.Reader) error {
 	if err != nil {
 		return err
 	}
+	// ASCII text in UTF-16 is valid UTF-8, but it has a zero byte before or directly after its first line feed.
+	if first := lineEnd(start.text, 0, true); r.options.Encoding == nil &&
+		bytes.IndexByte(start.text[:min(first+1, len(start.text))], 0) >= 0 {
+		return errZeros
+	}
 	if bytes.Count(start.text, []byte("\r")) > 2*countLines(start.text) {
 		mendReturns(start.text)
 		in = returnsAsNewlines{in}
@@ -48,7 +54,7 @@ func (r *Reader) openText(raw *bufio.Reader) error {
 		return err
 	}
 	if r.options.Encoding == nil && !r.Dump { // kcat copies binary data into its strings
-		if err := checkEncoding(start.text); err != nil {
+		if err := checkUTF8(start); err != nil {
 			return err
 		}
 	}
@@ -115,54 +121,38 @@ func (r *Reader) cutText(c *cutter, start sample, in io.Reader) {
 	}
 }
 
-// asUTF8 returns a reader that converts raw to UTF-8. The encoding comes from the byte order mark, or else from
-// Options.Encoding. Without either, UTF-16 is detected by its zero bytes.
+// asUTF8 returns a reader that converts raw to UTF-8. A byte order mark decides, or else Options.Encoding.
 func (r *Reader) asUTF8(raw *bufio.Reader) io.Reader {
-	head, _ := raw.Peek(4)
-	switch {
-	case textfile.HasMark(head):
+	given := r.options.Encoding
+	if head, _ := raw.Peek(len(byteOrderMark)); textfile.HasMark(head) {
 		return textfile.NewReader(raw)
-	case r.options.Encoding == encoding.Nop:
-		return raw
-	case r.options.Encoding != nil:
-		_, err := r.options.Encoding.NewEncoder().String(replacement)
-		r.marksFaults = err != nil
-		return r.options.Encoding.NewDecoder().Reader(raw)
-	case len(head) < 4 || bytes.Count(head, []byte{0}) != 2:
-		return raw
-	case head[1] == 0 && head[3] == 0:
-		return unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM).NewDecoder().Reader(raw)
-	case head[0] == 0 && head[2] == 0:
-		return unicode.UTF16(unicode.BigEndian, unicode.IgnoreBOM).NewDecoder().Reader(raw)
 	}
-	return raw
+	if given == nil || given == encoding.Nop {
+		return raw
+	}
+	_, err := given.NewEncoder().String(replacement)
+	r.marksFaults = err != nil
+	return given.NewDecoder().Reader(raw)
 }
 
-// checkEncoding rejects binary data and text that is not UTF-8. UTF-8 with some damaged rows passes.
-func checkEncoding(head []byte) error {
-	if textfile.NotUTF8(head) < 0 && !bytes.HasPrefix(head, []byte{0}) {
+// checkUTF8 fails if a sample is not UTF-8, before any row is sent. Rejecting only its invalid rows would finish the
+// file, and leave them out of a second run with --encoding. The exception is one damaged line beside intact ones that
+// are not ASCII.
+func checkUTF8(start sample) error {
+	text := start.text
+	if !start.whole { // the sample may end within a character
+		text = bytes.TrimRightFunc(text, func(r rune) bool { return r == utf8.RuneError })
+	}
+	if utf8.Valid(text) {
 		return nil
 	}
-	var good, bad, control int
-	for rest := head; utf8.FullRune(rest); {
-		letter, size := utf8.DecodeRune(rest)
-		switch rest = rest[size:]; {
-		case size > 1:
-			good++
-		case letter == utf8.RuneError:
-			bad++
-		case letter < '\t':
-			control++
-		}
+	lines := slices.Collect(bytes.Lines(text))
+	at := slices.IndexFunc(lines, func(line []byte) bool { return !utf8.Valid(line) })
+	if others := bytes.Join(slices.Delete(lines, at, at+1), nil); utf8.Valid(others) &&
+		utf8.RuneCount(others) < len(others) {
+		return nil
 	}
-	switch {
-	case control > len(head)/100:
-		return errors.New("it is neither text nor Parquet nor Avro; if it is UTF-16, use --encoding utf-16le")
-	case 2*bad > good:
-		return fmt.Errorf("line %d: %w; --encoding utf-8 rejects such rows",
-			1+countLines(head[:textfile.NotUTF8(head)]), errNotUTF8)
-	}
-	return nil
+	return fmt.Errorf("line %d: %w; --encoding utf-8 rejects such rows", at+1, errNotUTF8)
 }
 
 func countLines(text []byte) int { return bytes.Count(text, []byte("\n")) }

@@ -138,6 +138,8 @@ func TestATableIsTheSameHoweverItWasSaved(t *testing.T) {
 		"a long row":                {content: plain + "a,b,c,d,e", told: "this row has 5"},
 		"a stray quote":             {content: with(plain, "Rome", "\"a,1,2,true\nRome", "Oslo", `"Oslo"`), told: "line 3: a quote"},
 		"a damaged row":             {content: plain + "\xff,1,2,true", options: Options{Encoding: named("UTF-8")}, told: "line 5: it is not UTF-8"},
+		"a single damaged row":      {content: plain + "\xff,1,2,true", told: "line 5: it is not UTF-8"},
+		"a mark against --encoding": {content: "\ufeff" + plain, options: Options{Encoding: named("latin1")}},
 		"decimal commas":            {content: with(plain, ",", ";", "1234.5", "1.234,5", "-4", "4-"), options: Options{Decimal: ','}},
 		"spaces between thousands":  {content: with(plain, ",", ";", "1234.5", "1\u00a0234,5", "-4", "−4"), options: Options{Decimal: ','}},
 		"commas between thousands":  {content: with(plain, "1234.5", `"1,234.5"`, "-4", "(4)"), options: Options{Decimal: '.'}},
@@ -157,13 +159,13 @@ func TestATableIsTheSameHoweverItWasSaved(t *testing.T) {
 			"plain": text, "CRLF": with(text, "\n", "\r\n"), "CR": with(text, "\n", "\r"),
 			"mixed line ends": strings.Replace(text, "\n", "\r\n", 2), "no last line end": strings.TrimSpace(text),
 			"blank lines": with(text, "\n", "\n  \n\n"), "a byte order mark": "\ufeff" + text,
-			"UTF-16": encoded("utf-16le", "\ufeff"+text), "UTF-16 without a mark": encoded("utf-16be", text),
+			"UTF-16": encoded("utf-16le", "\ufeff"+text), "big-endian UTF-16": encoded("utf-16be", "\ufeff"+text),
 			"gzip": packed(gzip.NewWriter, text), "zstd": packed(newZstd, text), "lz4": packed(lz4.NewWriter, text),
 			"zip": zipped(text, "a", "__MACOSX/._a"),
 		} {
 			cases[format+", "+name] = textCase{content: content}
 		}
-		for _, name := range []string{"latin1", "Windows-1250", "cp850", "ISO-8859-15", "macroman", "gbk"} {
+		for _, name := range []string{"latin1", "Windows-1250", "cp850", "ISO-8859-15", "macroman", "gbk", "utf-16le", "utf-16be"} {
 			cases[format+", "+name] = textCase{content: encoded(name, text), options: Options{Encoding: named(name)}}
 		}
 	}
@@ -184,7 +186,7 @@ func TestWhatIsInDoubtIsKeptOrNamed(t *testing.T) {
 		"a spreadsheet":      {content: zipped("", "[Content_Types].xml"), told: "save the sheet as CSV"},
 		"several files":      {content: zipped(plain, "a", "b"), told: "has 2 files"},
 		"an error page":      {content: "<!DOCTYPE html>", told: "HTML"},
-		"a picture":          {content: "\x89PNG\r\n\x1a\n\x00\x00\x00", told: "neither text nor Parquet"},
+		"a picture":          {content: "\x89PNG\r\n\x1a\n\x00\x00\x00", told: "line 1: it is not UTF-8"},
 		"half a download":    {content: packed(gzip.NewWriter, plain)[:50], told: "truncated"},
 		"an endless line":    {content: asJSON + strings.Repeat("x", MaxRowBytes+9), rows: asJSON, told: "line 4 is larger than 32 MiB"},
 		"an outer object":    {content: `{"data":[{}]}`, rows: `{"data":[{}]}`, told: `--rows "data"`},
@@ -203,6 +205,25 @@ func TestWhatIsInDoubtIsKeptOrNamed(t *testing.T) {
 	} {
 		t.Run(name, c.run)
 	}
+}
+
+func TestTextInAnotherEncodingGivesNoRowAndNamesTheFlag(t *testing.T) {
+	ascii := with(plain, "ü", "u")
+	for name, content := range map[string]string{
+		"UTF-16LE": encoded("utf-16le", ascii), "UTF-16BE": encoded("utf-16be", ascii),
+		"UTF-16 after an empty line": encoded("utf-16le", "\n"+ascii), "JSON in UTF-16": encoded("utf-16le", asJSON),
+		"UTF-16 with a Chinese header": encoded("utf-16le", "名前\na\n"),
+		"UTF-32":                       "\xff\xfe\x00\x00a\x00\x00\x00\n\x00\x00\x001\x00\x00\x00",
+		"Latin-1 in one row":           encoded("latin1", plain), "JSON in Latin-1": encoded("latin1", asJSON),
+		"Latin-1 after UTF-8": plain + encoded("latin1", body+body), "Shift JIS": encoded("sjis", "a,b\n1,東京\n"),
+	} {
+		t.Run(name, textCase{content: content, told: "--encoding"}.run)
+	}
+}
+
+func TestTheSampleMayEndWithinACharacter(t *testing.T) {
+	content := `"` + strings.Repeat("a", sampleBytes-2) + "€\"\n"
+	textCase{content: content, rows: content, options: Options{Format: JSONLines}}.run(t)
 }
 
 func TestRowsCrossTheBordersOfPieces(t *testing.T) {

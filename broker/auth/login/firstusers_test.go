@@ -61,6 +61,7 @@ func TestUsersOfAListLogIn(t *testing.T) {
 func TestMistakesInAListOfUsersAreToldWithoutItsText(t *testing.T) {
 	for text, want := range map[string]string{
 		"": "no NAME:PASSWORD line", "\nsecret": "line 2: expected NAME:PASSWORD", "a:": "empty", ":secret": "user name",
+		"a\x00:\x00p\x00": "line 1 is not UTF-8", "# caf\xe9\na:secret\xe9": "line 2 is not UTF-8",
 		"SCRAM-SHA-1=[name=a,password=secret]":                         "SCRAM-SHA-512",
 		"SCRAM-SHA-256=[name=a,password=my,secret]":                    "quotes",
 		"SCRAM-SHA-256=[name=a,password=secret,iterations=2000000000]": "4096 to 16384",

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/firnlog/firn/internal/access"
+	"github.com/firnlog/firn/internal/textfile"
 )
 
 // maxListedUsers limits the users in the bootstrap file, so that hashing their passwords at each start takes under a
@@ -23,6 +24,9 @@ func ParseUserList(text string) (all []access.Credential, err error) {
 		line = strings.TrimLeft(strings.TrimSuffix(line, "\r"), " \t")
 		if line == "" || line[0] == '#' {
 			continue
+		}
+		if !textfile.Valid([]byte(line)) {
+			return nil, fmt.Errorf("line %d is %w", i+1, textfile.ErrNotUTF8)
 		}
 		if users++; users > maxListedUsers {
 			return nil, fmt.Errorf("it has more than %d users: add the others with `firn user add`", maxListedUsers)

@@ -233,7 +233,7 @@ func readPlanArgument(name string) (named printedPlan, err error) {
 	}
 	defer file.Close()
 	if decodePlanName(textfile.NewReader(file), &named) != nil || named.ID == "" || named.To+named.Catalog == "" {
-		return named, fmt.Errorf("%s is not the JSON that `firn export plan` prints", name)
+		return named, fmt.Errorf("%s is not the JSON that `firn export plan` prints, saved as UTF-8", name)
 	}
 	return named, nil
 }

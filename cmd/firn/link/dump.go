@@ -96,7 +96,7 @@ func scanDump(in io.Reader) ([]*dumpedFile, error) {
 		match := start.FindSubmatch(text)
 		if match == nil {
 			if bytes.IndexByte(text, 0) >= 0 {
-				return nil, errors.New("it is a binary file, or UTF-16 without a byte order mark")
+				return nil, errors.New("it is a binary file, or UTF-16 without a byte order mark: save the dump as UTF-8")
 			}
 			if bytes.Contains(text, []byte(setRecord)) {
 				return nil, fmt.Errorf("line %d has a SCRAM record without its offset", number)

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/firnlog/firn/internal/settings"
+	"github.com/firnlog/firn/internal/textfile"
 )
 
 // seedTopic holds the input files and command flags that a seed directory provides for one topic.
@@ -66,10 +67,12 @@ func readSeedFlags(path string) (flags []string, err error) {
 		return nil, err
 	}
 	flag := regexp.MustCompile(`^(--?\w[\w-]*)(?:(?:=|\s+)(.+))?$`)
-	for i, line := range strings.Split(strings.TrimPrefix(string(text), "\ufeff"), "\n") {
+	for i, line := range strings.Split(string(textfile.Decode(text)), "\n") {
 		line = strings.TrimSpace(line)
 		switch parts := flag.FindStringSubmatch(line); {
 		case line == "" || line[0] == '#':
+		case !textfile.Valid([]byte(line)):
+			return nil, fmt.Errorf("%s: line %d is %w", path, i+1, textfile.ErrNotUTF8)
 		case parts == nil || strings.Contains(parts[2], " --"):
 			return nil, fmt.Errorf("%s:%d: write one flag on each line, such as --key id", path, i+1)
 		case parts[2] == "":

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -185,9 +184,7 @@ func (e *encoder) field(f *encodedField, named *records.Schema, record *kgo.Reco
 		}
 	}
 	if textfile.HasMark(text) { // --format raw leaves a byte order mark in place
-		if text, err = io.ReadAll(textfile.NewReader(bytes.NewReader(text))); err != nil {
-			return nil, err
-		}
+		text = textfile.Decode(text)
 	}
 	encode := chosen.Encode
 	if named != nil {

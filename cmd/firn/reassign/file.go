@@ -85,8 +85,8 @@ func parseFile(in io.Reader) (*file, error) {
 	case bytes.Contains(text, []byte("Proposed partition reassignment")):
 		return nil, errors.New("it contains the headings that kafka-reassign-partitions --generate prints: keep only the " +
 			`JSON below "Proposed partition reassignment configuration"`)
-	case bytes.IndexByte(text, 0) >= 0 || textfile.NotUTF8(text) >= 0:
-		return nil, errors.New("it is not UTF-8 and has no byte order mark: save it as UTF-8")
+	case !textfile.Valid(text):
+		return nil, textfile.Check(text)
 	}
 	var read file
 	if err := json.Unmarshal(text, &read); err != nil {

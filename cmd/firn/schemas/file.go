@@ -112,7 +112,7 @@ func (f *fileFlags) parse() (*schema.Stored, error) {
 // the editor that saved it.
 func readText(in io.Reader) (string, error) {
 	data, err := io.ReadAll(io.LimitReader(textfile.NewReader(in), maxFileBytes+1))
-	switch invalid := textfile.NotUTF8(data); {
+	switch {
 	case err != nil:
 		return "", err
 	case len(data) > maxFileBytes:
@@ -121,10 +121,8 @@ func readText(in io.Reader) (string, error) {
 		return "", errors.New("it is empty")
 	case bytes.HasPrefix(data, []byte("Obj\x01")):
 		return "", errors.New("it is an Avro data file, not a schema (.avsc)")
-	case bytes.IndexByte(data, 0) >= 0:
-		return "", errors.New("it contains zero bytes: if it is UTF-16, save it with a byte order mark, or as UTF-8")
-	case invalid >= 0:
-		return "", fmt.Errorf("line %d is not UTF-8: save the file as UTF-8", 1+bytes.Count(data[:invalid], []byte("\n")))
+	case !textfile.Valid(data):
+		return "", textfile.Check(data)
 	}
 	return strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(data)), nil
 }

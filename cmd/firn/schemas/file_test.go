@@ -16,7 +16,7 @@ func TestSchemaFiles(t *testing.T) {
 		{"a.json", `{"schema":"{}"}`, "jq -r .schema"},
 		{"a.json", "{\n\"a\":1,}", "invalid JSON in line 2"},
 		{"a.json", "{", "invalid JSON in line 1"},
-		{"a.avsc", "[\x00]\x00", "UTF-16"},
+		{"a.avsc", "[\x00]\x00", "line 1 is not UTF-8: save it as UTF-8"},
 		{"a.avsc", "\n\"\xe9\"", "line 2 is not UTF-8"},
 		{"a.avsc", " \n", "empty"},
 		{"a.avsc", strings.Repeat(" ", maxFileBytes+1), "too large"},

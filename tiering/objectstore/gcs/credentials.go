@@ -1,7 +1,6 @@
 package gcs
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -15,6 +14,7 @@ import (
 	"golang.org/x/oauth2/google"
 
 	"github.com/firnlog/firn/internal/storeurl"
+	"github.com/firnlog/firn/internal/textfile"
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
@@ -66,10 +66,10 @@ func findCredentials(ctx context.Context) (*google.Credentials, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read the file that GOOGLE_APPLICATION_CREDENTIALS names: %w", errors.Unwrap(err))
 	}
-	data = bytes.TrimPrefix(data, []byte("\ufeff"))
+	data = textfile.Decode(data)
 	var file struct{ Type google.CredentialsType }
 	if json.Unmarshal(data, &file) != nil {
-		return nil, errors.New("the file that GOOGLE_APPLICATION_CREDENTIALS names is not valid JSON")
+		return nil, errors.New("the file that GOOGLE_APPLICATION_CREDENTIALS names is not valid JSON in UTF-8")
 	}
 	return google.CredentialsFromJSONWithType(ctx, data, file.Type, scope)
 }
