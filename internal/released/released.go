@@ -13,22 +13,19 @@ import (
 	"testing"
 )
 
-// add is used at release time to append new items to the lists.
-var add = flag.Bool("add-released", false, "add what the lists of internal/released do not have yet")
+// record is used at release time to replace the lists.
+var record = flag.Bool("record-released", false, "replace the lists of internal/released with what this build offers")
 
 // changed is the prefix of a line that records a deliberate change to the list entry above it. The new value, a colon
 // and the reason follow.
 const changed = "  is "
 
 // promise is a list entry: a released name and its value.
-type promise struct {
-	name, value string
-	reason      string // why the value was changed after the release; "" if it is unchanged
-}
+type promise struct{ name, value string }
 
 // Check compares offered, the names and values of this build, with lists/LIST.txt. It fails the test for each listed
 // item that is missing from offered or has a different value. Unlisted items may change until the next release; the
-// flag -add-released appends them to the list.
+// flag -record-released replaces the list with offered.
 func Check(t testing.TB, list string, offered map[string]string) {
 	t.Helper()
 	checkPart(t, list, "", offered)
@@ -42,18 +39,30 @@ func checkPart(t testing.TB, list, prefix string, offered map[string]string) {
 	for _, broken := range compare(promises, offered) {
 		t.Errorf("%s: %s", list, broken)
 	}
-	if !*add || t.Failed() {
+	if !*record || t.Failed() {
 		return
 	}
-	for _, p := range promises {
-		delete(offered, p.name)
-	}
-	for _, name := range slices.Sorted(maps.Keys(offered)) {
-		text = fmt.Appendf(text, "%s = %s\n", name, offered[name])
-	}
+	text = replace(text, prefix, offered)
 	if err := os.WriteFile(file, text, 0o644); err != nil {
 		t.Fatal(err)
 	}
+}
+
+// replace returns a list in which offered replaces the entries with a prefix, and the notes on their changes.
+func replace(text []byte, prefix string, offered map[string]string) (list []byte) {
+	replaced := false
+	for line := range strings.Lines(string(text)) {
+		if !strings.HasPrefix(line, changed) {
+			replaced = line[0] != '#' && strings.HasPrefix(line, prefix)
+		}
+		if !replaced {
+			list = append(list, line...)
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(offered)) {
+		list = fmt.Appendf(list, "%s = %s\n", name, offered[name])
+	}
+	return list
 }
 
 // Names returns the names in a list.
@@ -71,14 +80,14 @@ func read(t testing.TB, list string) (file string, text []byte, promises []promi
 	t.Helper()
 	file = filepath.Join(root(t), "internal", "released", "lists", list+".txt")
 	text, err := os.ReadFile(file)
-	if err != nil && (!*add || !errors.Is(err, fs.ErrNotExist)) {
+	if err != nil && (!*record || !errors.Is(err, fs.ErrNotExist)) {
 		t.Fatal(err)
 	}
 	promises, err = parse(string(text))
 	if err != nil {
 		t.Fatalf("%s: %v", list, err)
 	}
-	if len(promises) == 0 && !*add {
+	if len(promises) == 0 && !*record {
 		t.Fatalf("%s is empty", list)
 	}
 	return file, text, promises
@@ -98,8 +107,7 @@ func parse(text string) ([]promise, error) {
 			if !found || reason == "" || len(promises) == 0 {
 				return nil, fmt.Errorf("%q must follow an entry and say VALUE: REASON", line)
 			}
-			last := &promises[len(promises)-1]
-			last.value, last.reason = value, reason
+			promises[len(promises)-1].value = value
 			continue
 		}
 		name, value, found := strings.Cut(line, " = ")
@@ -119,8 +127,8 @@ func compare(promises []promise, offered map[string]string) []string {
 		value, there := offered[p.name]
 		switch {
 		case !there:
-			broken = append(broken, fmt.Sprintf("%s is gone, and programs use it. Keep it with its old meaning beside "+
-				"what takes its place, and hide it from help and docs if need be", p.name))
+			broken = append(broken, fmt.Sprintf("%s is gone, and programs use it. Keep it, or delete its line "+
+				"in internal/released/lists and tell users in docs/guides/upgrade.md", p.name))
 		case value != p.value:
 			broken = append(broken, fmt.Sprintf("%s is %q and was released as %q. Keep that, or, if it was wrong, write "+
 				"%q below its line in internal/released/lists with the reason, and tell users in docs/guides/upgrade.md",

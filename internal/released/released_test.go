@@ -28,3 +28,15 @@ func TestPromisesThatAreBroken(t *testing.T) {
 		}
 	}
 }
+
+func TestARecordReplacesEntriesAndTheirChanges(t *testing.T) {
+	const list = "# a comment\nA x = 1\n  is 2: too few\nB x = 1\n  is 3: too few\nA gone = 1\n"
+	for prefix, want := range map[string]string{
+		"":   "# a comment\nA new = 1\nA x = 2\n",
+		"A ": "# a comment\nB x = 1\n  is 3: too few\nA new = 1\nA x = 2\n",
+	} {
+		if got := replace([]byte(list), prefix, map[string]string{"A x": "2", "A new": "1"}); string(got) != want {
+			t.Errorf("with the prefix %q, the list is\n%s", prefix, got)
+		}
+	}
+}
