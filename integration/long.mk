@@ -1,11 +1,11 @@
 # The targets that are too slow for CI. The Makefile in the root includes this file.
 
-# The commit of the release that a single node is upgraded from.
-RELEASE ?= 69aaeac
-# The release whose nodes run in one cluster with those of this tree.
-CLUSTER_RELEASE ?= 49a8531e
-# The latest release, from which a cluster is upgraded at its newest feature level.
+# The latest release, from which a cluster is upgraded node by node.
 LATEST_RELEASE ?= 3c97c202
+# Release 0.6, beside which the nodes of this tree must wait.
+OLDER_RELEASE := 32b577a4
+# The release whose data `make released-data` archives.
+RELEASE ?= $(LATEST_RELEASE)
 # How long `make soak` injects faults, the time between two of them, and their seed; 0 picks one.
 SOAK_FOR ?= 1h
 SOAK_INTERVAL ?= 1m
@@ -145,11 +145,9 @@ soak: build versitygw ## run three nodes with all features under a fault every m
 	  $(call select,./integration/process,^TestLongSoak) -args -soak-for $(SOAK_FOR) -soak-interval $(SOAK_INTERVAL) -soak-seed $(SOAK_SEED)
 
 .PHONY: upgrades
-upgrades: build $(CACHE)/release/$(RELEASE)/firn $(CACHE)/release/$(CLUSTER_RELEASE)/firn $(CACHE)/release/1f846b96/firn $(CACHE)/release/15841790/firn $(CACHE)/release/32b577a4/firn $(CACHE)/release/$(LATEST_RELEASE)/firn ## upgrade earlier releases under load, and downgrade again (RELEASE, CLUSTER_RELEASE, LATEST_RELEASE=commit)
-	CGO_ENABLED=0 $(GO) test -tags release -count=1 -timeout 45m ./integration/upgrade -args \
-	  -release $(CACHE)/release/$(RELEASE)/firn -cluster-release $(CACHE)/release/$(CLUSTER_RELEASE)/firn \
-	  -level8-release $(FIRN_1F846B96) -level9-release $(FIRN_15841790) \
-	  -level10-release $(CACHE)/release/32b577a4/firn -latest-release $(CACHE)/release/$(LATEST_RELEASE)/firn
+upgrades: build $(CACHE)/release/$(OLDER_RELEASE)/firn $(CACHE)/release/$(LATEST_RELEASE)/firn ## upgrade the latest release under load and downgrade again, and start beside release 0.6 (LATEST_RELEASE=commit)
+	CGO_ENABLED=0 $(GO) test -tags release -count=1 -timeout 40m ./integration/upgrade -args \
+	  -latest-release $(CACHE)/release/$(LATEST_RELEASE)/firn -older-release $(CACHE)/release/$(OLDER_RELEASE)/firn
 
 # This one needs five minutes of failed uploads and then a slow disk at one instant, so a scenario test detects it.
 SCRIPTED_BREAKAGE := backup-compaction-does-not-wait

@@ -22,6 +22,15 @@ type Firn struct {
 
 // Start runs a node and waits until it is ready. The system picks the ports of one that is alone.
 func (f Firn) Start(ctx context.Context) (*Broker, error) {
+	b, err := f.Spawn()
+	if err != nil {
+		return nil, err
+	}
+	return b, b.AwaitReady(ctx)
+}
+
+// Spawn runs a node, and does not wait for it.
+func (f Firn) Spawn() (*Broker, error) {
 	args := []string{f.Binary, "serve", "--format", "json", "--data-dir", filepath.Join(f.Dir, "data")}
 	place := []string{"listeners=PLAINTEXT://127.0.0.1:0"}
 	if !f.Member.isAlone() {
@@ -31,17 +40,18 @@ func (f Firn) Start(ctx context.Context) (*Broker, error) {
 		args = append(args, "--set", setting)
 	}
 	args = slices.Concat(f.Member.prefix, args)
-	b, err := command{name: "firn", dir: f.Dir, cpu: f.CPU, idle: f.Idle, args: args, env: f.Env}.start()
-	if err != nil {
-		return nil, err
-	}
-	return b, b.await(ctx, readPause, func(context.Context) bool {
+	return command{name: "firn", dir: f.Dir, cpu: f.CPU, idle: f.Idle, args: args, env: f.Env}.start()
+}
+
+// AwaitReady waits until a node of firn is ready, and sets the addresses of a broker.
+func (b *Broker) AwaitReady(ctx context.Context) error {
+	return b.await(ctx, readPause, func(context.Context) bool {
 		text, err := os.ReadFile(b.log)
 		if err != nil {
 			return false
 		}
 		b.Address, b.HTTP = ready(string(text))
-		return b.Address != ""
+		return b.Address != "" || strings.Contains(string(text), `"msg":"controller is ready"`)
 	})
 }
 

@@ -74,11 +74,11 @@ func (u *user) moveGuestACL(from, to string) {
 	})
 }
 
-// Upgrade and ACLs: nodes of 0.3 and of 0.5 enforce the ACLs that the others create and delete, also after a downgrade.
+// Upgrade and ACLs: nodes of 0.7 and of this tree enforce the ACLs that the others create and delete.
 func TestUnderLoadBothReleasesEnforceEachOthersACLs(t *testing.T) {
 	f := newFleet(t)
 	guests := f.addGuestListeners()
-	f.start(*clusterBinary, 1, 2, 3)
+	f.start(*latestBinary, 1, 2, 3)
 	l := startLoad(t, 3, f.address(1), f.address(2), f.address(3))
 	l.awaitVoters(len(f.nodes))
 	allowed, denied := localTopic, tieredTopic
@@ -102,14 +102,13 @@ func TestUnderLoadBothReleasesEnforceEachOthersACLs(t *testing.T) {
 		binary string
 		ids    []int
 	}{
-		{f.today, []int{1, 2}}, {f.today, []int{3}}, {*clusterBinary, []int{3, 1}}, {f.today, []int{1, 3}},
+		{f.today, []int{1, 2}}, {f.today, []int{3}}, {*latestBinary, []int{3, 1}}, {f.today, []int{1, 3}},
 	} {
 		f.replace(l, step.binary, step.ids...)
 		expect()
 		swap()
 	}
-	l.await("the newest level is accepted", func(ctx context.Context) bool { return l.raiseLevel(ctx, newestLevel) })
-	l.awaitLevel(newestLevel)
+	l.raise()
 	expect()
 	swap()
 	l.end()

@@ -9,7 +9,7 @@ import (
 
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/cmd/firn/httpapi"
-	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/internal/feature"
 )
 
 // The defaults of this tree take effect when its last node has started, and must stop no producer then or after the
@@ -37,7 +37,7 @@ func TestUnderLoadARollingUpgradeWithDefaultSettingsAndBackStopsNoProducer(t *te
 	u.expectReplicas("new-default", 3)
 	f.rollUnderLoads(*latestBinary, replicated, single)
 
-	u.awaitLevel(command.Level11)
+	u.awaitLevel(feature.Lowest)
 	for _, l := range append(replicated, single) {
 		l.end()
 	}
@@ -51,11 +51,7 @@ func (f *fleet) rollUnderLoads(binary string, replicated []*load, single *load) 
 		f.t.Logf("node %d gets %s", id, binary)
 		f.stop(id)
 		for _, l := range replicated {
-			before, _ := l.progress()
-			l.await(l.group+" takes records while a node is down", func(context.Context) bool {
-				rounds, _ := l.progress()
-				return rounds > before+1
-			})
+			l.awaitWrites()
 		}
 		f.start(binary, id)
 		single.awaitReplicas()

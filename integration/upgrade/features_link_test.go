@@ -26,8 +26,8 @@ func (u *upgraded) checkLinkAsSource() {
 // out next, so the link must move the cluster to another range.
 func (u *upgraded) checkLinkAsTarget() {
 	const sameIDs = "same-ids"
-	topics := []string{plainTopic, historyTopic, latestTopic, ledgerTopic}
-	source := u.startNode(*clusterBinary, "remote.log.manager.task.interval.ms=200")
+	topics := storedTopicNames()
+	source := u.startNode(*latestBinary, "remote.log.manager.task.interval.ms=200")
 	must(u.t, fill(u.t.Context(), source.broker))
 	var nextID int64
 	for id := 1; id <= len(u.fleet.nodes); id++ { // this leaves each broker with a block of ids

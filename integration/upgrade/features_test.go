@@ -19,6 +19,7 @@ import (
 
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/integration/launch"
+	"github.com/firnlog/firn/internal/feature"
 )
 
 // oldTopics are written by the last release. Each feature has its own.
@@ -31,17 +32,17 @@ type upgraded struct {
 	oldObjects []string // the segment objects that the last release has written, relative to the bucket
 }
 
-// TestUnderLoadTheNewFeaturesWorkOnTheDataOfTheLastRelease upgrades a cluster, downgrades it, upgrades it again and
-// raises the level. The load runs until the end.
+// TestUnderLoadTheFeaturesWorkOnTheDataOfTheLastRelease upgrades a cluster and raises the level. The load runs
+// until the end.
 //
 // Upgrade and undo, packing, tables, erasure, schema registry, share groups, read replicas, links: once the level is
-// raised, they work on the records and objects of 0.3.
-func TestUnderLoadTheNewFeaturesWorkOnTheDataOfTheLastRelease(t *testing.T) {
+// raised, they work on the records and objects of 0.7.
+func TestUnderLoadTheFeaturesWorkOnTheDataOfTheLastRelease(t *testing.T) {
 	f := newFleet(t)
 	for i := range f.settings {
 		f.settings[i] = append(f.settings[i], "firn.tier.checkpoint.interval.ms=1000", "firn.tier.gc.grace.ms=1000")
 	}
-	f.start(*clusterBinary, 1, 2, 3)
+	f.start(*latestBinary, 1, 2, 3)
 	l := startLoad(t, 3, f.address(1), f.address(2), f.address(3))
 	l.awaitVoters(len(f.nodes))
 	for _, topic := range oldTopics {
@@ -56,24 +57,22 @@ func TestUnderLoadTheNewFeaturesWorkOnTheDataOfTheLastRelease(t *testing.T) {
 	}
 	oldObjects := f.segmentObjects()
 
-	f.replace(l, f.today, 1, 2, 3)
-	f.replace(l, *clusterBinary, 3, 2, 1)
 	ports, err := launch.FreePorts(t.Context(), len(f.nodes))
 	must(t, err)
-	for i, port := range ports { // the last release rejects this setting
+	for i, port := range ports {
 		f.settings[i] = append(f.settings[i], fmt.Sprint("firn.registry.listener=127.0.0.1:", port))
 	}
 	f.replace(l, f.today, 1, 2, 3)
-	l.awaitLevel(1)
+	l.awaitLevel(feature.Lowest)
 	l.expectNewestLevel()
-	l.await("the newest level is accepted", func(ctx context.Context) bool { return l.raiseLevel(ctx, newestLevel) })
+	l.raise()
 	for id := 1; id <= len(f.nodes); id++ {
 		one := connect(t, f.address(id))
 		one.awaitLevel(newestLevel)
 		one.client.Close()
 	}
 
-	for _, feature := range []struct {
+	for _, one := range []struct {
 		name  string
 		check func(*upgraded)
 	}{
@@ -87,10 +86,10 @@ func TestUnderLoadTheNewFeaturesWorkOnTheDataOfTheLastRelease(t *testing.T) {
 		{"link from the upgraded cluster", (*upgraded).checkLinkAsSource},
 		{"link from the last release", (*upgraded).checkLinkAsTarget},
 	} {
-		t.Run(feature.name, func(t *testing.T) {
+		t.Run(one.name, func(t *testing.T) {
 			u := &upgraded{user: connect(t, f.address(1)), fleet: f, oldObjects: oldObjects}
 			defer u.client.Close()
-			feature.check(u)
+			one.check(u)
 		})
 		l.goesOn()
 	}
@@ -105,7 +104,7 @@ func (u *user) expectNewestLevel() {
 	response, err := request.RequestWith(u.t.Context(), u.client)
 	must(u.t, err)
 	if !slices.ContainsFunc(response.SupportedFeatures, func(f kmsg.ApiVersionsResponseSupportedFeature) bool {
-		return f.Name == levelFeature && f.MaxVersion == newestLevel
+		return f.Name == feature.Name && f.MaxVersion == newestLevel
 	}) {
 		u.t.Fatalf("the newest level is not %d: %+v", newestLevel, response.SupportedFeatures)
 	}
@@ -114,7 +113,9 @@ func (u *user) expectNewestLevel() {
 // writeOldTopic writes uncompressed records with old timestamps, so that an undo has the longest time limit.
 func (l *load) writeOldTopic(topic string) {
 	l.t.Helper()
-	_, err := l.admin.CreateTopic(l.t.Context(), 1, 3, settingsOf(historyTopic), topic)
+	settings := settingsOf(historyTopic)
+	settings["firn.remote.pack"] = new("false")
+	_, err := l.admin.CreateTopic(l.t.Context(), 1, 3, settings, topic)
 	must(l.t, err)
 	producer := l.clientOf([]string{l.broker}, kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.UnknownTopicRetries(-1))
 	defer producer.Close()
@@ -143,14 +144,20 @@ func (f *fleet) segmentObjects() (keys []string) {
 // firn runs a command of this tree against the user's broker, and returns its standard output.
 func (u *upgraded) firn(stdin, line string) string {
 	u.t.Helper()
+	return u.command(u.fleet.today, stdin, line)
+}
+
+func (u *user) command(binary, stdin, line string) string {
+	u.t.Helper()
 	ctx, cancel := context.WithTimeout(u.t.Context(), 2*patience)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, u.fleet.today, append(strings.Fields(line), "-b", u.broker)...)
+	cmd := exec.CommandContext(ctx, binary, append(strings.Fields(line), "-b", u.broker)...)
+	cmd.Env = append(cmd.Environ(), "FIRN_PROFILE=none")
 	var stderr bytes.Buffer
 	cmd.Stdin, cmd.Stderr = strings.NewReader(stdin), &stderr
 	out, err := cmd.Output()
 	if err != nil {
-		u.t.Fatalf("firn %s: %v\n%s%s", line, err, out, &stderr)
+		u.t.Fatalf("%s %s: %v\n%s%s", binary, line, err, out, &stderr)
 	}
 	return string(out)
 }

@@ -49,6 +49,7 @@ func (u *upgraded) checkPacking() {
 	const topic = "old-packed"
 	u.expectOldObjects(topic)
 	plain, _ := u.remoteSegments(topic)
+	u.alterTopic(topic, "firn.remote.pack", "true")
 	u.firn("", "tier pack "+topic)
 	u.await("all objects are packed", func(context.Context) bool {
 		entries, old := u.remoteSegments(topic)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/firnlog/firn"
 	"github.com/firnlog/firn/integration/launch"
+	"github.com/firnlog/firn/internal/feature"
 )
 
 // TestWhatAReleaseHasStoredGrowsIntoACluster has two nodes join the node whose data the release has stored. Each of the
@@ -30,51 +31,81 @@ func TestWhatAReleaseHasStoredGrowsIntoACluster(t *testing.T) {
 		nodes = append(nodes, start(t, dir, settings[i]...))
 	}
 	last := nodes[2]
-	for _, topic := range []string{plainTopic, historyTopic, latestTopic, ledgerTopic} {
-		last.expect(topic, recordsOf(topic))
+	last.expectArchived()
+	for _, topic := range storedTopicNames() {
 		last.send(topic, "of the cluster")
 	}
-	last.expectState()
 	nodes[1].awaitVoters(len(nodes))
 	stopAll(t, nodes)
 
 	for _, again := range startAll(t, dirs, settings) {
-		for _, topic := range []string{plainTopic, historyTopic, latestTopic, ledgerTopic} {
-			again.expect(topic, append(recordsOf(topic), "of the cluster"))
-		}
-		again.expectState()
+		again.expectArchived("of the cluster")
 	}
 }
 
-// startArchivedCluster starts the nodes of an unpacked archive at other addresses.
-func startArchivedCluster(t *testing.T, dir string) []*node {
-	dirs := []string{filepath.Join(dir, "1", "data"), filepath.Join(dir, "2", "data"), filepath.Join(dir, "3", "data")}
-	settings := clusterSettings(t, len(dirs), filepath.Join(dir, "bucket"))
+// archivedCluster returns the directories of an unpacked archive's nodes, and their settings with other addresses.
+func archivedCluster(t *testing.T, dir string) (dirs []string, settings [][]string) {
+	dirs = []string{filepath.Join(dir, "1", "data"), filepath.Join(dir, "2", "data"), filepath.Join(dir, "3", "data")}
+	settings = clusterSettings(t, len(dirs), filepath.Join(dir, "bucket"))
 	for i, data := range dirs { // some archives have two log directories for each node
 		logDirs, err := filepath.Glob(filepath.Join(data, "log*"))
-		if err != nil {
-			t.Fatal(err)
-		}
-		settings[i] = append(settings[i], "log.dirs="+strings.Join(logDirs, ","))
+		must(t, err)
+		settings[i] = append(settings[i], "log.dirs="+strings.Join(logDirs, ","), "firn.tier.checkpoint.interval.ms=1000")
 	}
-	return startAll(t, dirs, settings)
+	return dirs, settings
 }
 
-// testClusterUpgrade checks that each node of a cluster answers for all that it has stored.
+// testClusterUpgrade checks that each node of a cluster answers for all that it has stored, also after a restart.
 func testClusterUpgrade(t *testing.T, dir string) {
-	nodes := startArchivedCluster(t, dir)
-	topics := []string{plainTopic, historyTopic, latestTopic, ledgerTopic}
-	for _, topic := range topics {
-		nodes[0].expect(topic, recordsOf(topic))
-	}
-	if offset, err := sendRetried(t.Context(), nodes[0].broker); err != nil || offset != int64(2*len(codecs)) {
-		t.Errorf("a batch that is sent again is stored at %d, %v, not where it was", offset, err)
-	}
-	for _, topic := range topics {
+	dirs, settings := archivedCluster(t, dir)
+	nodes := startAll(t, dirs, settings)
+	nodes[0].expectArchived()
+	nodes[0].expectRetryIsDeduplicated()
+	for _, topic := range storedTopicNames() {
 		nodes[1].send(topic, "of today")
-		nodes[2].expect(topic, append(recordsOf(topic), "of today"))
 	}
-	nodes[2].expectState()
+	nodes[2].expectArchived("of today")
+	stopAll(t, nodes)
+
+	nodes = startAll(t, dirs, settings)
+	for _, n := range nodes {
+		n.expectArchived("of today")
+	}
+	nodes[0].awaitCheckpoints(nodes[0].HTTPAddr())
+	stopAll(t, nodes)
+}
+
+// The third node learns the level from the metadata log. The stored partitions may wait for it, because all their
+// replicas were killed during an earlier boot of the operating system.
+func TestTwoOfThreeNodesOfAReleaseAreUpgradedBeforeTheThirdStarts(t *testing.T) {
+	archives, err := filepath.Glob(archiveOf("*", ofThree))
+	if err != nil || len(archives) == 0 {
+		t.Fatalf("archives %v, %v", archives, err)
+	}
+	for i, archive := range archives {
+		t.Run(strings.TrimSuffix(filepath.Base(archive), ".tar.gz"), func(t *testing.T) {
+			t.Parallel()
+			dir := t.TempDir()
+			must(t, unpack(archive, dir))
+			dirs, settings := archivedCluster(t, dir)
+			late := i % len(dirs)
+			dirs[0], dirs[late], settings[0], settings[late] = dirs[late], dirs[0], settings[late], settings[0]
+			nodes := startAll(t, dirs[1:], settings[1:])
+			for _, n := range nodes {
+				n.expectLevel(feature.Lowest)
+			}
+			_, err := nodes[0].admin.CreateTopic(t.Context(), 1, 2, nil, "meanwhile")
+			must(t, err)
+			nodes[1].send("meanwhile", "of two nodes")
+
+			third := startAll(t, dirs[:1], settings[:1])[0]
+			third.awaitReplicas()
+			third.expectArchived()
+			third.expect("meanwhile", []string{"of two nodes"})
+			third.expectRetryIsDeduplicated()
+			stopAll(t, append(nodes, third))
+		})
+	}
 }
 
 // clusterSettings are those of nodes that keep the metadata together and share a folder as their bucket.

@@ -3,42 +3,33 @@
 package upgrade
 
 import (
-	"context"
-	"regexp"
-	"slices"
+	"path/filepath"
+	"strings"
 	"testing"
 
-	"golang.org/x/sync/errgroup"
+	"github.com/firnlog/firn/integration/launch"
+	"github.com/firnlog/firn/internal/defect"
+	"github.com/firnlog/firn/internal/feature"
 )
 
-// This release founds a cluster together with a node of the release before. The founder goes back, too. Once the level
-// is raised, the release before does not start any more, and leaves the data as it is.
-func TestUnderLoadAClusterOfTwoReleasesStaysAtLevel1UntilItIsRaised(t *testing.T) {
+// Once the level is raised, the latest release does not start any more, and the node loses no record.
+func TestUnderLoadAClusterOfTwoReleasesKeepsItsLevelUntilItIsRaised(t *testing.T) {
 	f := newFleet(t)
-	var starts errgroup.Group
-	for i, binary := range []string{f.today, f.today, *clusterBinary} {
-		starts.Go(func() error { return f.tryStart(i+1, binary) })
-	}
-	if err := starts.Wait(); err != nil {
-		t.Fatal(err)
-	}
+	f.start(*latestBinary, 1, 2, 3)
 	l := startLoad(t, 3, f.address(1), f.address(2), f.address(3))
 	l.awaitVoters(len(f.nodes))
-	l.awaitLevel(1)
-	if l.raiseLevel(t.Context(), 3) {
-		t.Fatal("level 3 is accepted while a node does not know it")
+	f.replace(l, f.today, 1, 2)
+	if l.tryRaise(t.Context()) {
+		t.Fatal("the newest level is accepted while a node does not know it")
 	}
-	f.replace(l, *clusterBinary, 1)
-	f.replace(l, f.today, 1, 3)
-	l.await("level 3 is accepted", func(ctx context.Context) bool { return l.raiseLevel(ctx, 3) })
-	l.awaitLevel(3)
+	f.replace(l, f.today, 3)
+	l.expectLevel(feature.Lowest)
+	l.raise()
 	l.goesOn()
 
 	f.stop(3)
-	// That release loads the metadata before it checks the level, so it may first find a format of level 3.
-	rejected := regexp.MustCompile(`level 3 of firn\.version|version \d+ is not known to this program`)
-	if err := f.tryStart(3, *clusterBinary); err == nil || !rejected.MatchString(err.Error()) {
-		t.Errorf("the release before at level 3: %v", err)
+	if err := f.tryStart(3, *latestBinary); err == nil || !strings.Contains(err.Error(), feature.Name) {
+		t.Errorf("the latest release at the newest level: %v", err)
 	}
 	f.start(f.today, 3)
 	l.awaitReplicas()
@@ -46,26 +37,32 @@ func TestUnderLoadAClusterOfTwoReleasesStaysAtLevel1UntilItIsRaised(t *testing.T
 	l.end()
 }
 
-// A new single node can go back to the release before only if it was started at that release's level.
-func TestANewSingleNodeGoesBackOnlyFromALowerInitialLevel(t *testing.T) {
-	for initial, goesBack := range map[string]bool{"0": true, "1": true, "-1": false} {
-		f := newFleet(t)
-		alone := []string{"listeners=PLAINTEXT://" + f.address(1), "firn.object.store=" + f.setting(1, "firn.object.store")}
-		f.settings[0] = append(slices.Clone(alone), "firn.initial.version="+initial)
-		f.start(f.today, 1)
-		l := startLoad(t, 1, f.address(1))
-		l.goesOn()
-		f.settings[0] = alone
-		f.stop(1)
-		if err := f.tryStart(1, *clusterBinary); (err == nil) != goesBack {
-			t.Fatalf("the release before after firn.initial.version=%s: %v", initial, err)
-		}
-		if goesBack {
-			l.goesOn()
-			f.stop(1)
-		}
-		f.start(f.today, 1)
-		l.goesOn()
-		l.end()
+func TestANewSingleNodeGoesBackFromTheLevelOfTheLatestRelease(t *testing.T) {
+	f := newFleet(t)
+	f.settings[0] = append(f.alone(), "firn.initial.version=11")
+	f.start(f.today, 1)
+	l := startLoad(t, 1, f.address(1))
+	f.replace(l, *latestBinary, 1)
+	f.replace(l, f.today, 1)
+	l.end()
+}
+
+func TestASingleNodeOfTheLatestReleaseRejectsTheNewestLevel(t *testing.T) {
+	if defect.Expect(t, "a single node of 0.7 does not check its feature level", `the latest release serves`) {
+		return
 	}
+	dir := t.TempDir()
+	n := start(t, filepath.Join(dir, "data"))
+	n.expectLevel(newestLevel)
+	n.stop()
+	older, err := launch.Firn{Binary: *latestBinary, Dir: dir, CPU: launch.AnyCPU, Settings: smallNode}.Start(t.Context())
+	if err == nil {
+		older.Kill()
+		t.Error("the latest release serves at a level that it does not know")
+	}
+}
+
+// alone returns the settings of node 1 without a cluster.
+func (f *fleet) alone() []string {
+	return []string{"listeners=PLAINTEXT://" + f.address(1), "firn.object.store=" + f.setting(1, "firn.object.store")}
 }

@@ -188,6 +188,16 @@ func (l *load) goesOn() {
 	})
 }
 
+// awaitWrites waits until each partition has acknowledged a record that was sent after the call.
+func (l *load) awaitWrites() {
+	l.t.Helper()
+	before, _ := l.progress()
+	l.await(l.group+" takes records", func(context.Context) bool {
+		rounds, _ := l.progress()
+		return rounds > before+1
+	})
+}
+
 // awaitCommits waits until the group has committed at least an offset in every partition.
 func (l *load) awaitCommits(offset int64) {
 	l.t.Helper()

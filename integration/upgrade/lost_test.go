@@ -16,14 +16,10 @@ import (
 
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/cmd/firn/httpapi"
-	"github.com/firnlog/firn/metastore/command"
 )
 
 func TestUnderLoadAReleaseIsUpgradedDowngradedLostAndRestored(t *testing.T) {
-	eachRolling(t, testUpgradeAndRestore)
-}
-
-func testUpgradeAndRestore(_ *testing.T, r *rolling) {
+	r := startRolling(t)
 	r.upgradeTwice()
 	uploaded, _ := r.progress()
 	r.expectProgress()
@@ -38,11 +34,7 @@ func testUpgradeAndRestore(_ *testing.T, r *rolling) {
 
 // With the backup, the restore also brings back the records that are in no remote segment, and their commits.
 func TestUnderLoadTheLatestReleaseIsUpgradedDowngradedAndRestoredFromTheBackup(t *testing.T) {
-	t.Run("0.5", func(t *testing.T) { testUpgradeAndBackup(t, startRolling(t, *level9Binary, command.Level9)) })
-	t.Run("latest", func(t *testing.T) { testUpgradeAndBackup(t, startRolling(t, *latestBinary, command.Level11)) })
-}
-
-func testUpgradeAndBackup(t *testing.T, r *rolling) {
+	r := startRolling(t)
 	r.upgradeTwice()
 	operator := &upgraded{user: r.user, fleet: r.fleet}
 	operator.firn("", "broker config -c firn.backup.interval.ms=5s")
@@ -73,26 +65,22 @@ func testUpgradeAndBackup(t *testing.T, r *rolling) {
 	r.awaitBackup() // the setting is restored too
 }
 
-// In 0.6, the backup is off by default. It comes on with the newest level, unless it was turned off explicitly.
 func TestUnderLoadARollingUpgradeKeepsTheBackupOnOrOffWithoutAWarning(t *testing.T) {
-	for name, interval := range map[string]string{"on": "1000", "off": "0", "unset": ""} {
+	for name, interval := range map[string]string{"on": "1000", "off": "0"} {
 		t.Run(name, func(t *testing.T) {
-			r := startRolling(t, *level10Binary, command.Level10)
+			r := startRolling(t)
 			on := name == "on"
-			if interval != "" {
-				r.alter("firn.backup.interval.ms", interval)
-			}
+			r.alter("firn.backup.interval.ms", interval)
 			defer r.watchHealth()()
-			for _, binary := range []string{r.fleet.today, r.older, r.fleet.today} {
+			for _, binary := range []string{r.fleet.today, *latestBinary, r.fleet.today} {
 				for id := 1; id <= len(r.http); id++ {
 					r.replace(id, binary)
 					r.expectBackup(on)
 				}
 			}
-			r.await("the newest level is accepted", func(ctx context.Context) bool { return r.raiseLevel(ctx, newestLevel) })
-			r.awaitLevel(newestLevel)
+			r.raise()
 			r.replace(r.controller(), r.fleet.today)
-			r.expectBackup(name != "off")
+			r.expectBackup(on)
 			r.end()
 		})
 	}
@@ -127,13 +115,12 @@ func (r *rolling) awaitBackup() {
 // upgradeTwice upgrades all nodes, downgrades them, upgrades them again, and raises the feature level.
 func (r *rolling) upgradeTwice() {
 	f := r.fleet
-	for _, binary := range []string{f.today, r.older, f.today} {
+	for _, binary := range []string{f.today, *latestBinary, f.today} {
 		for id := 1; id <= len(f.nodes); id++ {
 			r.replace(id, binary)
 		}
 	}
-	r.await("the newest level is accepted", func(ctx context.Context) bool { return r.raiseLevel(ctx, newestLevel) })
-	r.awaitLevel(newestLevel)
+	r.raise()
 }
 
 // expectRestored checks that the restored cluster has the records and commits up to an offset, and reuses no offset.

@@ -35,7 +35,7 @@ func TestMakeTheArchivesOfARelease(t *testing.T) {
 			t.Fatalf("%s is there: what a release has stored does not change", archive)
 		}
 		dir := t.TempDir()
-		if err := store(t.Context(), dir, end, func(string) {}); err != nil {
+		if err := store(t.Context(), dir, end); err != nil {
 			t.Fatal(err)
 		}
 		if err := pack(archive, filepath.Join(dir, "data")); err != nil {
@@ -44,16 +44,12 @@ func TestMakeTheArchivesOfARelease(t *testing.T) {
 	}
 }
 
-// TestMakeTheArchivesOfACluster does the same for a release that forms clusters.
+// TestMakeTheArchivesOfACluster fills three nodes of the release, and kills them.
 func TestMakeTheArchivesOfACluster(t *testing.T) {
 	if *releaseCommit == "" {
 		t.Skip("`make released-data` makes archives")
 	}
-	storeCluster(t, archiveOf(*releaseCommit, ofThree), func(*user) {})
-}
-
-// storeCluster fills three nodes of the release, calls last, kills them and writes their archive.
-func storeCluster(t *testing.T, archive string, last func(*user)) {
+	archive := archiveOf(*releaseCommit, ofThree)
 	if _, err := os.Stat(archive); err == nil {
 		t.Fatalf("%s is there: what a release has stored does not change", archive)
 	}
@@ -74,7 +70,6 @@ func storeCluster(t *testing.T, archive string, last func(*user)) {
 		return first.Offset >= historyRecords-1
 	})
 	u.awaitReplicas()
-	last(u)
 	for _, node := range f.nodes {
 		node.Kill()
 		if err := os.Remove(filepath.Join(node.Dir, "firn.out")); err != nil {
@@ -86,8 +81,8 @@ func storeCluster(t *testing.T, archive string, last func(*user)) {
 	}
 }
 
-// store fills a node of the release, waits until its history is in the bucket, calls last, and ends the node.
-func store(ctx context.Context, dir, end string, last func(broker string)) error {
+// store fills a node of the release, waits until its history is in the bucket, and ends the node.
+func store(ctx context.Context, dir, end string) error {
 	broker, err := launch.Firn{Binary: *releaseBinary, Dir: dir, CPU: launch.AnyCPU, Settings: smallNode}.Start(ctx)
 	if err != nil {
 		return err
@@ -113,7 +108,6 @@ func store(ctx context.Context, dir, end string, last func(broker string)) error
 			break
 		}
 	}
-	last(broker.Address)
 	if end == stopped {
 		return broker.Stop()
 	}

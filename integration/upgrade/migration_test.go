@@ -6,25 +6,27 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"log/slog"
 	"path/filepath"
 	"slices"
 	"testing"
+	"time"
 
 	pebblevfs "github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/firnlog/firn/admin/view"
+	"github.com/firnlog/firn/cmd/firn/httpapi"
+	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/metastore"
 	"github.com/firnlog/firn/metastore/state"
 )
 
-// Three archives of release 0.3 have a state that a higher feature level would treat differently, besides the content
+// Two archives of release 0.3 have a state that a higher feature level would treat differently, besides the content
 // that TestWhatReleasesHaveStoredOpens checks.
 const (
-	migrationRelease = "49a8531e"
-
 	paused    = "paused"               // a killed node with pausedTopic
-	raised    = "level1"               // a killed single node that an operator has raised to feature level 1
 	unapplied = "unapplied-" + ofThree // the nodes were killed before their state databases had the last changes
 
 	// pausedTopic is tiered, but has had remote.log.copy.disable=true from the start. It has oldValues, which are older
@@ -44,29 +46,41 @@ const (
 func unpackMigration(t *testing.T, name string) string {
 	t.Helper()
 	dir := t.TempDir()
-	must(t, unpack(archiveOf(migrationRelease, name), dir))
+	must(t, unpack(archiveOf(release03, name), dir))
 	return dir
 }
 
-// The records survive the upgrade, and also the newest level if the operator follows the upgrade guide.
+// The old bucket has neither the topic nor its records, so only a restore after the upgrade can have them.
 func TestATopicWhoseUploadsWereAlwaysPausedKeepsItsRecords(t *testing.T) {
 	dir := unpackMigration(t, paused)
+	expectKept := func(n *node) {
+		t.Helper()
+		n.awaitRetention()
+		n.awaitOffsets(pausedTopic, 0, oldRecords)
+		n.expectValues(pausedTopic, oldValues(pausedTopic))
+	}
 	n := start(t, dir)
-	n.expectValues(pausedTopic, oldValues(pausedTopic))
-	n.awaitRetention()
-	n.expectValues(pausedTopic, oldValues(pausedTopic))
-
-	n.alterTopic(pausedTopic, "retention.ms", "-1")
-	n.await("the newest level is accepted", func(ctx context.Context) bool { return n.raiseLevel(ctx, newestLevel) })
-	n.awaitRetention()
+	n.expectLevel(feature.Lowest)
+	expectKept(n)
 	n.stop()
-	start(t, dir).expectValues(pausedTopic, oldValues(pausedTopic))
+
+	n = start(t, dir, "remote.log.manager.task.interval.ms=200", "firn.tier.roll.ms=1000")
+	expectKept(n)
+	n.alterTopic(pausedTopic, "remote.log.copy.disable", "false")
+	n.await("the records are uploaded", func(ctx context.Context) bool {
+		var objects view.TierObjects
+		err := httpapi.Get(ctx, n.HTTPAddr(), view.PathTier+"/"+pausedTopic, &objects)
+		return err == nil && len(objects.Entries) >= oldSegments
+	})
+	expectKept(n)
+	n.stop()
+	expectKept(restoreFrom(t, dir))
 }
 
 // awaitRetention waits until retention has run, as it shows on a new topic with old records.
 func (u *user) awaitRetention() {
 	u.t.Helper()
-	const topic = "expiring"
+	topic := fmt.Sprint("expiring-", time.Now().UnixNano())
 	u.writeTopic(topic, "retention.ms=86400000", "remote.storage.enable=false")
 	u.await("retention deletes old records", func(ctx context.Context) bool {
 		starts, _ := u.admin.ListStartOffsets(ctx, topic)
@@ -74,21 +88,6 @@ func (u *user) awaitRetention() {
 	})
 	_, err := u.admin.DeleteTopic(u.t.Context(), topic)
 	must(u.t, err)
-}
-
-func TestASingleNodeThatWasRaisedToLevel1ReachesTheNewestLevel(t *testing.T) {
-	dir := unpackMigration(t, raised)
-	n := start(t, dir)
-	n.awaitLevel(1)
-	n.await("the newest level is accepted", func(ctx context.Context) bool { return n.raiseLevel(ctx, newestLevel) })
-	n.stop()
-
-	n = start(t, dir)
-	n.awaitLevel(newestLevel)
-	for _, topic := range []string{plainTopic, historyTopic, latestTopic, ledgerTopic} {
-		n.expect(topic, recordsOf(topic))
-	}
-	n.expectState()
 }
 
 func TestUnappliedRaftEntriesOfAReleaseHaveTheirOriginalEffect(t *testing.T) {
@@ -100,7 +99,9 @@ func TestUnappliedRaftEntriesOfAReleaseHaveTheirOriginalEffect(t *testing.T) {
 	if t.Logf("the nodes have %v unapplied entries", counts); slices.Min(counts) == 0 || slices.Max(counts) < lateChanges {
 		t.Fatal("the archive has too few")
 	}
-	for _, n := range startArchivedCluster(t, dir) {
+	dirs, settings := archivedCluster(t, dir)
+	for _, n := range startAll(t, dirs, settings) {
+		n.expectLevel(feature.Lowest)
 		n.awaitOffsets(trimmedLateTopic, lateStart, oldRecords)
 		n.expectValues(trimmedLateTopic, oldValues(trimmedLateTopic)[lateStart:])
 		configs, err := n.admin.DescribeTopicConfigs(t.Context(), createdLateTopic)

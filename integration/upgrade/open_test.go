@@ -21,7 +21,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn"
+	"github.com/firnlog/firn/internal/feature"
 )
+
+// The commits of some releases.
+const release03, release04, release05, release06, release07 = "49a8531e", "1f846b96", "15841790", "32b577a4", "3c97c202"
 
 // How the node that made an archive has ended.
 const (
@@ -30,8 +34,6 @@ const (
 	// ofThree were the nodes of a cluster, which were all killed. Each has a folder named after its id.
 	ofThree = "cluster"
 )
-
-const levelFeature = "firn.version"
 
 // patience is for what takes a second or two on a quiet machine.
 const patience = 2 * time.Minute
@@ -49,8 +51,9 @@ var smallNode = []string{
 	"transaction.abort.timed.out.transaction.cleanup.interval.ms=100", "log.cleaner.enable=false",
 }
 
-// Data of older releases and transactions, compaction, tiered storage, restore: it opens with the same records. A
-// single node's tiered topic and committed offset are restored from its bucket.
+// Data of older releases and transactions, compaction, tiered storage, restore: it reaches the lowest feature level that
+// serves without a command, and has the same records. The tiered topics are restored from the bucket as the release has
+// left it, and after the upgrade.
 func TestWhatReleasesHaveStoredOpens(t *testing.T) {
 	archives, err := filepath.Glob(archiveOf("*", "*"))
 	if err != nil || len(archives) < 2 {
@@ -59,52 +62,80 @@ func TestWhatReleasesHaveStoredOpens(t *testing.T) {
 	for _, archive := range archives {
 		name := strings.TrimSuffix(filepath.Base(archive), ".tar.gz")
 		t.Run(name, func(t *testing.T) {
-			dir := t.TempDir()
-			if err := unpack(archive, dir); err != nil {
-				t.Fatal(err)
-			}
+			t.Parallel()
+			untouched, dir := t.TempDir(), t.TempDir()
+			must(t, errors.Join(unpack(archive, untouched), unpack(archive, dir)))
+			restored := restoreFrom(t, untouched)
+			restored.expectUploaded()
+			restored.send(historyTopic, "of the restored cluster")
+			restored.stop()
+
 			if strings.HasSuffix(name, ofThree) {
 				testClusterUpgrade(t, dir)
 			} else {
 				testUpgrade(t, dir)
 			}
+			restored = restoreFrom(t, dir)
+			restored.expectUploaded()
+			restored.expectOffset()
 		})
 	}
 }
 
-// testUpgrade opens a directory, reads and adds to it, opens it once more, and restores it from its bucket.
+func storedTopicNames() []string { return []string{plainTopic, historyTopic, latestTopic, ledgerTopic} }
+
+// testUpgrade opens a directory, reads and adds to it, and opens it once more.
 func testUpgrade(t *testing.T, dir string) {
 	node := start(t, dir)
-	for _, topic := range []string{plainTopic, historyTopic, latestTopic, ledgerTopic} {
-		node.expect(topic, recordsOf(topic))
-	}
-	node.expectState()
-	if offset, err := sendRetried(t.Context(), node.broker); err != nil || offset != int64(2*len(codecs)) {
-		t.Errorf("a batch that is sent again is stored at %d, %v, not where it was", offset, err)
-	}
-	for _, topic := range []string{plainTopic, historyTopic, latestTopic, ledgerTopic} {
+	node.expectArchived()
+	node.expectRetryIsDeduplicated()
+	for _, topic := range storedTopicNames() {
 		node.send(topic, "of today")
 	}
 	node.stop()
 
 	node = start(t, dir)
-	for _, topic := range []string{plainTopic, historyTopic, latestTopic, ledgerTopic} {
-		node.expect(topic, append(recordsOf(topic), "of today"))
-	}
+	node.expectArchived("of today")
 	node.stop()
+}
 
-	bucket := "firn.object.store=file://" + filepath.ToSlash(filepath.Join(dir, "bucket"))
-	restored := t.TempDir()
-	if _, err := firn.Restore(t.Context(), config(t, restored, bucket), firn.Dependencies{}, firn.RestoreOptions{}); err != nil {
-		t.Fatal(err)
+// expectArchived checks the level and the content of an archive, with the values that each topic has got since.
+func (u *user) expectArchived(added ...string) {
+	u.t.Helper()
+	u.expectLevel(feature.Lowest)
+	for _, topic := range storedTopicNames() {
+		u.expect(topic, append(recordsOf(topic), added...))
 	}
-	node = start(t, restored, bucket)
-	uploaded := recordsOf(historyTopic)[:historyRecords-1] // what came later may have been on its way
-	if got := node.read(historyTopic, len(uploaded)); !slices.Equal(got[:len(uploaded)], uploaded) {
-		t.Errorf("restored from the bucket:\n%q, not\n%q", got, uploaded)
+	u.expectState()
+}
+
+func (u *user) expectRetryIsDeduplicated() {
+	u.t.Helper()
+	if offset, err := sendRetried(u.t.Context(), u.broker); err != nil || offset != int64(2*len(codecs)) {
+		u.t.Errorf("a batch that is sent again is stored at %d, %v, not where it was", offset, err)
 	}
-	node.expectOffset()
-	node.stop()
+}
+
+// restoreFrom restores the bucket of an unpacked archive onto a single node, and starts it.
+func restoreFrom(t *testing.T, dir string) *node {
+	t.Helper()
+	bucket, restored := "firn.object.store=file://"+filepath.ToSlash(filepath.Join(dir, "bucket")), t.TempDir()
+	_, err := firn.Restore(t.Context(), config(t, restored, bucket), firn.Dependencies{}, firn.RestoreOptions{})
+	must(t, err)
+	n := start(t, restored, bucket)
+	n.expectLevel(feature.Lowest)
+	return n
+}
+
+// expectUploaded checks the tiered topics up to their last segments, which may not have reached the bucket.
+func (u *user) expectUploaded() {
+	u.t.Helper()
+	for topic, last := range map[string]int{historyTopic: 1, latestTopic: latestKeys} {
+		want := recordsOf(topic)[:len(recordsOf(topic))-last]
+		if got := u.read(topic, len(want)); !slices.Equal(got[:len(want)], want) {
+			u.t.Errorf("%s is restored as\n%q, not\n%q", topic, got, want)
+		}
+	}
 }
 
 // user is a client of a node, whatever release that is of.
@@ -211,11 +242,17 @@ func (u *user) await(what string, holds func(context.Context) bool) {
 	}
 }
 
-// raiseLevel reports whether the cluster accepts a level.
-func (u *user) raiseLevel(ctx context.Context, level int16) bool {
+// raise raises the cluster to the newest feature level.
+func (u *user) raise() {
+	u.t.Helper()
+	u.await("the newest level is accepted", u.tryRaise)
+	u.awaitLevel(newestLevel)
+}
+
+func (u *user) tryRaise(ctx context.Context) bool {
 	request := kmsg.NewPtrUpdateFeaturesRequest()
 	request.FeatureUpdates = []kmsg.UpdateFeaturesRequestFeatureUpdate{
-		{Feature: levelFeature, MaxVersionLevel: level, UpgradeType: 1},
+		{Feature: feature.Name, MaxVersionLevel: newestLevel, UpgradeType: 1},
 	}
 	response, err := request.RequestWith(ctx, u.client)
 	return err == nil && response.ErrorCode == 0

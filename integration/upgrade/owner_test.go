@@ -4,7 +4,8 @@ package upgrade
 
 import (
 	"context"
-	"flag"
+	"encoding/json"
+	"errors"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -13,55 +14,38 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/cmd/firn/httpapi"
 	"github.com/firnlog/firn/integration/launch"
-	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/internal/feature"
 )
 
-var (
-	level8Binary  = flag.String("level8-release", "", "the firn of release 0.4")
-	level9Binary  = flag.String("level9-release", "", "the firn of release 0.5")
-	level10Binary = flag.String("level10-release", "", "the firn of release 0.6")
-	latestBinary  = flag.String("latest-release", "", "the firn of the latest release")
-)
-
-// eachRolling runs a test on a new cluster of each release.
-func eachRolling(t *testing.T, test func(*testing.T, *rolling)) {
-	t.Run("0.4", func(t *testing.T) { test(t, startRolling(t, *level8Binary, command.Level8)) })
-	t.Run("0.5", func(t *testing.T) { test(t, startRolling(t, *level9Binary, command.Level9)) })
-	t.Run("0.6", func(t *testing.T) { test(t, startRolling(t, *level10Binary, command.Level10)) })
-	t.Run("latest", func(t *testing.T) { test(t, startRolling(t, *latestBinary, command.Level11)) })
-}
-
-// rolling is a cluster under load whose nodes change between a release and this tree.
+// rolling is a cluster under load whose nodes change between the latest release and this tree.
 type rolling struct {
 	*load
 	fleet    *fleet
 	binaries map[int]string // by node
 	http     []string
-	older    string // the binary of the release
-	level    int16  // its highest feature level
 }
 
 // The check that the bucket is the cluster's own must pass on what controllers of either release have written.
 //
-// Upgrade and ownership of the bucket: uploads and checkpoints continue under controllers of 0.4 to 0.7, also after
-// a downgrade.
+// Upgrade and ownership of the bucket: uploads and checkpoints continue under controllers of 0.7 and of this tree, also
+// after a downgrade, and both have the same metadata.
 func TestUnderLoadARollingUpgradeStopsNoOwnerOfTheBucket(t *testing.T) {
-	eachRolling(t, testOwnerDuringUpgrade)
-}
-
-func testOwnerDuringUpgrade(_ *testing.T, r *rolling) {
-	older, newer := r.older, r.fleet.today
+	r := startRolling(t)
+	older, newer := *latestBinary, r.fleet.today
 	stopWatching := r.watchHealth()
 	defer stopWatching()
 
 	r.replaceAllButController(newer)
+	r.expectEqualMetadata()
 	r.handOverTo(newer)
 	r.replaceAllButController(older)
+	r.expectEqualMetadata()
 	r.handOverTo(older)
 	r.replaceAllButController(newer)
 	for id, binary := range r.binaries {
@@ -69,11 +53,10 @@ func testOwnerDuringUpgrade(_ *testing.T, r *rolling) {
 			r.replace(id, newer)
 		}
 	}
-	r.awaitLevel(r.level)
+	r.awaitLevel(feature.Lowest)
 	r.expectHealthy()
 
-	r.await("the newest level is accepted", func(ctx context.Context) bool { return r.raiseLevel(ctx, newestLevel) })
-	r.awaitLevel(newestLevel)
+	r.raise()
 	r.expectProgress()
 	r.replace(r.controller(), newer)
 	controller := r.controller()
@@ -84,9 +67,9 @@ func testOwnerDuringUpgrade(_ *testing.T, r *rolling) {
 	r.expectHealthy()
 }
 
-func startRolling(t *testing.T, older string, level int16) *rolling {
-	r := &rolling{fleet: newFleet(t), binaries: map[int]string{}, older: older, level: level}
-	f := r.fleet
+func startRolling(t *testing.T) *rolling {
+	r := &rolling{fleet: newFleet(t), binaries: map[int]string{}}
+	f, older := r.fleet, *latestBinary
 	ports, err := launch.FreePorts(t.Context(), len(f.nodes))
 	must(t, err)
 	for i, port := range ports {
@@ -97,7 +80,7 @@ func startRolling(t *testing.T, older string, level int16) *rolling {
 	f.start(older, 1, 2, 3)
 	r.load = startLoad(t, 3, f.address(1), f.address(2), f.address(3))
 	r.awaitVoters(len(f.nodes))
-	r.awaitLevel(r.level)
+	r.awaitLevel(feature.Lowest)
 	r.expectProgress()
 	return r
 }
@@ -137,15 +120,36 @@ func (r *rolling) expectHealthy() {
 	}
 }
 
-// controller returns the id of the active controller.
-func (r *rolling) controller() (id int) {
+// expectEqualMetadata changes the metadata, and has each node compare the digests of all.
+func (r *rolling) expectEqualMetadata() {
 	r.t.Helper()
+	topic := fmt.Sprint("changed-under-", r.controller(), "-", len(r.describe(r.t.Context()).Topics))
+	r.writeTopic(topic)
+	r.alterTopic(topic, "firn.index", "key")
+	deleted, err := r.admin.DeleteRecords(r.t.Context(), kadm.Offsets{topic: {0: {At: 5}}})
+	must(r.t, errors.Join(err, deleted.Error()))
+	r.command(r.fleet.today, "", "topic delete "+topic)
+	r.command(r.fleet.today, "", "undo topic "+topic)
+	for id, binary := range r.binaries {
+		u := connect(r.t, r.fleet.address(id))
+		var verified view.Verification
+		must(r.t, json.Unmarshal([]byte(u.command(binary, "", "tier verify -f json")), &verified))
+		u.client.Close()
+		if m := verified.Metadata; m == nil || len(m.Compared) != len(r.binaries) || len(m.Differing) > 0 {
+			r.t.Fatalf("node %d compares the metadata: %+v", id, m)
+		}
+	}
+}
+
+// controller returns the id of the active controller.
+func (u *user) controller() (id int) {
+	u.t.Helper()
 	request := kmsg.NewPtrDescribeQuorumRequest()
 	request.Topics = []kmsg.DescribeQuorumRequestTopic{{
 		Topic: "__cluster_metadata", Partitions: []kmsg.DescribeQuorumRequestTopicPartition{{}},
 	}}
-	r.await("the quorum has a leader", func(ctx context.Context) bool {
-		if response, err := request.RequestWith(ctx, r.client); err == nil && len(response.Topics) == 1 {
+	u.await("the quorum has a leader", func(ctx context.Context) bool {
+		if response, err := request.RequestWith(ctx, u.client); err == nil && len(response.Topics) == 1 {
 			id = int(response.Topics[0].Partitions[0].LeaderID)
 		}
 		return id > 0

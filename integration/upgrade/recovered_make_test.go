@@ -9,18 +9,13 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
-
-	"github.com/firnlog/firn/internal/feature"
 )
 
 // fillRecovered stores the content of the archive called recovered.
 func (s *site) fillRecovered() {
 	s.start(s.ids())
 	s.awaitVoters(s.size)
-	backupByDefault := s.releaseLevel() >= feature.BackupByDefault
-	if backupByDefault {
-		s.alter("firn.backup.interval.ms", "0") // it would prevent the loss
-	}
+	s.alter("firn.backup.interval.ms", "0") // it would prevent the loss
 	s.writeTopic(crossedTopic)
 	s.writeTopic(waitingTopic)
 	s.fillCorrupt()
@@ -29,9 +24,7 @@ func (s *site) fillRecovered() {
 	s.send(crossedTopic, afterGap)
 	s.firnFails(exitLoss, exportCrossed)
 
-	if backupByDefault { // the restore points then have the offsets at which the undo caps the groups
-		s.alter("firn.backup.interval.ms", "1000")
-	}
+	s.alter("firn.backup.interval.ms", "1000") // the restore points then have the offsets at which the undo caps groups
 	s.fillTables()
 	s.writeTopic(undoneTopic)
 	s.writeTopic(trimmedTopic, "remote.storage.enable=false")
@@ -62,7 +55,7 @@ func (s *site) fillCorrupt() {
 func (s *site) loseRecords() {
 	const disableUploads = "topic alter " + crossedTopic + " " + waitingTopic + " -c remote.log.copy.disable="
 	s.firn("", disableUploads+"true")
-	s.awaitCheckpoints(s.user, 1)
+	s.awaitCheckpoints(s.nodes[1].HTTP)
 	s.send(crossedTopic, lostValue)
 	s.send(waitingTopic, lostValue)
 	s.firn("", exportCrossed)

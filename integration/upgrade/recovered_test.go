@@ -15,7 +15,7 @@ import (
 
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/integration/lake"
-	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/internal/feature"
 )
 
 // recovered names the archive of three nodes that a release has restored from their bucket and used again. It has the
@@ -41,14 +41,11 @@ const (
 )
 
 func TestRecoveredClusterOfAReleaseContinues(t *testing.T) {
-	for _, release := range siteReleases() {
-		if release.level < command.Level9 {
-			continue
-		}
-		t.Run(release.commit+"-opened", func(t *testing.T) {
-			s := unpackSite(t, release.commit, recovered)
+	for _, commit := range siteReleases()[1:] { // the first has no such archive
+		t.Run(commit+"-opened", func(t *testing.T) {
+			s := unpackSite(t, commit, recovered)
 			s.start(s.ids())
-			s.awaitLevel(release.level)
+			s.expectLevel(feature.Lowest)
 			s.expectRecovered()
 			s.awaitOffsets(trimmedTopic, hiddenBelow, oldRecords)
 			s.expectValues(trimmedTopic, oldValues(trimmedTopic)[hiddenBelow:])
@@ -56,10 +53,10 @@ func TestRecoveredClusterOfAReleaseContinues(t *testing.T) {
 			s.advanceRecovered()
 			s.advanceRecoveredExports()
 		})
-		t.Run(release.commit+"-restored", func(t *testing.T) {
-			s := unpackSite(t, release.commit, recovered)
+		t.Run(commit+"-restored", func(t *testing.T) {
+			s := unpackSite(t, commit, recovered)
 			s.restore(exitLoss)
-			s.awaitLevel(release.level)
+			s.expectLevel(feature.Lowest)
 			s.expectRecovered()
 			s.raise()
 			s.advanceRecovered()
@@ -140,7 +137,7 @@ func (s *site) advanceRecoveredExports() {
 	s.t.Helper()
 	s.send(crossedTopic, "new")
 	s.firn("", exportCrossed)
-	s.expectExport(append(oldValues(crossedTopic), lostValue, afterGap, "new"))
+	s.expectExportIn("export", append(oldValues(crossedTopic), lostValue, afterGap, "new"))
 	s.send(pricesTopic, `{"shop":"a","price":30}`)
 	s.firn("", exportPrices)
 	s.expectPrices(10, 19.5, 30)

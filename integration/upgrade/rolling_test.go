@@ -20,9 +20,12 @@ import (
 	"github.com/firnlog/firn/integration/launch"
 )
 
-var clusterBinary = flag.String("cluster-release", "", "the firn of a release that forms clusters")
+var (
+	latestBinary = flag.String("latest-release", "", "the firn of the latest release")
+	olderBinary  = flag.String("older-release", "", "the firn of release 0.6, beside which this tree must wait")
+)
 
-// fleet is three places for nodes, each a process of some release. Ids are 1 to 3.
+// fleet has places for nodes, each a process of some release. Ids start at 1.
 type fleet struct {
 	t        *testing.T
 	today    string   // the firn of this tree
@@ -32,8 +35,9 @@ type fleet struct {
 	nodes    []*launch.Broker
 }
 
-func newFleet(t *testing.T) *fleet {
-	const count = 3
+func newFleet(t *testing.T) *fleet { return newFleetOf(t, 3) }
+
+func newFleetOf(t *testing.T, count int) *fleet {
 	f := &fleet{t: t, today: os.Getenv("FIRN_BIN"), root: t.TempDir(), nodes: make([]*launch.Broker, count)}
 	f.settings = clusterSettings(t, count, filepath.Join(f.root, "bucket"))
 	f.common = append(slices.Clone(smallNode), "remote.log.manager.task.interval.ms=200",
@@ -68,6 +72,14 @@ func (f *fleet) logDirs(id int) []string {
 }
 
 func (f *fleet) tryStart(id int, binary string) error {
+	if err := f.spawn(id, binary); err != nil {
+		return err
+	}
+	return f.nodes[id-1].AwaitReady(f.t.Context())
+}
+
+// spawn starts a node, and does not wait for it.
+func (f *fleet) spawn(id int, binary string) error {
 	if binary == "" {
 		return errors.New("a binary is missing: `make upgrades` builds and names them")
 	}
@@ -78,7 +90,7 @@ func (f *fleet) tryStart(id int, binary string) error {
 	node, err := launch.Firn{
 		Binary: binary, Dir: dir, CPU: launch.AnyCPU,
 		Settings: slices.Concat(f.common, f.settings[id-1], []string{"log.dirs=" + strings.Join(f.logDirs(id), ",")}),
-	}.Start(f.t.Context())
+	}.Spawn()
 	if err == nil {
 		f.nodes[id-1] = node
 	}
@@ -167,18 +179,16 @@ func (l *load) move(replicas ...int32) {
 	l.goesOn()
 }
 
-// The first release, alone, is upgraded, goes back, is upgraded again and grows into a cluster. From then on the first
-// release refuses the data, and leaves it as it is.
+// The latest release, alone, is upgraded, goes back, is upgraded again and grows into a cluster.
 func TestUnderLoadASingleNodeIsUpgradedAndGrows(t *testing.T) {
 	f := newFleet(t)
 	ofCluster := f.settings[0]
-	alone := []string{"listeners=PLAINTEXT://" + f.address(1), "firn.object.store=" + f.setting(1, "firn.object.store")}
-	f.settings[0] = alone
-	f.start(*releaseBinary, 1)
+	f.settings[0] = f.alone()
+	f.start(*latestBinary, 1)
 	l := startLoad(t, 1, f.address(1))
 	f.replace(l, f.today, 1)
 	f.moveBetweenDirectories(l, 1)
-	f.replace(l, *releaseBinary, 1)
+	f.replace(l, *latestBinary, 1)
 	f.replace(l, f.today, 1)
 
 	f.settings[0] = ofCluster
@@ -186,33 +196,20 @@ func TestUnderLoadASingleNodeIsUpgradedAndGrows(t *testing.T) {
 	f.start(f.today, 2, 3)
 	l.awaitVoters(len(f.nodes))
 	l.move(2, 3, 1)
-
-	f.stop(1)
-	f.settings[0] = alone
-	if err := f.tryStart(1, *releaseBinary); err == nil || !strings.Contains(err.Error(), "not known to this program") {
-		t.Errorf("the first release on the data of a cluster: %v", err)
-	}
-	f.settings[0] = ofCluster
-	f.start(f.today, 1)
-	l.awaitReplicas()
-	l.goesOn()
 	l.end()
 }
 
-// While one node is of the release before, partitions leave it and come back.
+// While one node is of the latest release, partitions leave it and come back.
 //
-// Upgrade and reassignment: under an upgraded controller, partitions move to and from a broker of 0.3.
+// Upgrade and reassignment: partitions move to and from a broker of 0.7.
 func TestUnderLoadAClusterIsUpgradedAndGoesBack(t *testing.T) {
 	f := newFleet(t)
-	f.start(*clusterBinary, 1, 2, 3)
+	f.start(*latestBinary, 1, 2, 3)
 	l := startLoad(t, 3, f.address(1), f.address(2), f.address(3))
 	l.awaitVoters(len(f.nodes))
 	f.replace(l, f.today, 1, 2)
-	if l.describe(t.Context(), localTopic).ControllerID == 3 { // a controller of 765d2a5 rejects reassignments
-		f.replace(l, *clusterBinary, 3)
-	}
 	f.expectHealth(l.user, 1, "Upgrade broker 3.")
-	f.expectHealth(l.user, 3, "All is well") // broker 3 runs the older release, and responds in its wording
+	f.expectHealth(l.user, 3, "")
 	f.moveBetweenDirectories(l, 1)
 	l.move(1, 2)
 	l.move(3, 1)
@@ -220,8 +217,8 @@ func TestUnderLoadAClusterIsUpgradedAndGoesBack(t *testing.T) {
 	f.replace(l, f.today, 3)
 	l.move(3, 2, 1)
 	f.expectHealth(l.user, 3, "all its brokers support level "+strconv.Itoa(newestLevel))
-	l.alter("firn.rebalance", "true") // which 765d2a5 does not know
-	f.replace(l, *clusterBinary, 3, 1, 2)
+	l.alter("firn.rebalance", "true")
+	f.replace(l, *latestBinary, 3, 1, 2)
 	l.alter("log.retention.ms", "86400000")
 	l.end()
 }

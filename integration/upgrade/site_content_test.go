@@ -13,7 +13,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn/broker/api/apitest"
-	"github.com/firnlog/firn/internal/feature"
 )
 
 // What the archives of a site have. Each topic has one partition, and all but four began with oldValues.
@@ -69,14 +68,14 @@ func importedRows() (rows []string) {
 	return rows
 }
 
-// addContentOf adds what only the archives of some feature levels have.
-func (s *site) addContentOf(level int16) {
-	s.backup = level >= feature.Backup
-	if level >= feature.Index {
-		s.topics[indexedTopic], s.topics[markedTopic] = indexedValues(), importedRows()
-	}
-	if level == feature.ImportMarkerTimes-1 {
-		s.topics[importedTopic], s.topics[importedLocalTopic] = importedRows(), importedRows()
+// addContentOf adds what only the archives of some releases have.
+func (s *site) addContentOf(commit string) {
+	switch commit {
+	case release04, release05:
+	case release06:
+		s.backup, s.topics[importedTopic], s.topics[importedLocalTopic] = true, importedRows(), importedRows()
+	default:
+		s.backup, s.topics[indexedTopic], s.topics[markedTopic] = true, indexedValues(), importedRows()
 	}
 }
 

@@ -17,10 +17,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn/admin/view"
-	"github.com/firnlog/firn/internal/feature"
 )
 
-// TestMakeTheArchivesOfEveryFeature does so once, for each release from 1f846b96 on.
+// TestMakeTheArchivesOfEveryFeature does so once, for each release.
 func TestMakeTheArchivesOfEveryFeature(t *testing.T) {
 	if *releaseCommit == "" {
 		t.Skip("`make released-data` makes archives")
@@ -67,7 +66,7 @@ func (s *site) fill() {
 	s.guests = true
 	s.start(s.ids())
 	s.awaitVoters(s.size)
-	s.addContentOf(s.releaseLevel())
+	s.addContentOf(*releaseCommit)
 	s.fillAccess()
 	s.stop(s.ids()...)
 	s.guests = false
@@ -78,7 +77,6 @@ func (s *site) fill() {
 		s.writeTopic(topic, "local.retention.ms=1000")
 	}
 	s.writeTopic(compactedTopic, "cleanup.policy=compact")
-	s.fillImported()
 	s.fillLevel11()
 	s.create(ledgerTopic)
 	must(s.t, s.begin("a", "b").EndTransaction(s.t.Context(), kgo.TryCommit))
@@ -103,9 +101,6 @@ func (s *site) fill() {
 	s.stop(s.ids()...)
 	s.start(s.ids(), "firn.tier.gc.grace.ms=900000") // which holds up the next erasure
 	s.awaitReplicas()
-	if s.backup && s.releaseLevel() < feature.BackupByDefault {
-		s.alter("firn.backup.interval.ms", "1000")
-	}
 	s.firn(erasedKey+"\n", "erase "+erasingTopic+" --keys -")
 	awaitShown(s, 1, view.PathErasures, "the erasure waits for the old objects", func(all view.Erasures) bool {
 		return all.Erasures[0].State == "collecting"
@@ -114,21 +109,10 @@ func (s *site) fill() {
 	s.awaitInBucket(s.user, 1)
 	s.expectHealthy()
 	s.begin("g", "h")
-	if s.backup { // the newest restore point has the open transaction
-		awaitShown(s, 1, view.PathTier, "the backup has all records", func(status view.TierStatus) bool {
-			return status.Risk != nil && status.Risk.AgeMs == 0
-		})
-	}
-}
-
-// releaseLevel returns the highest feature level of the release whose archives are being made.
-func (s *site) releaseLevel() int16 {
-	releases := siteReleases()
-	at := slices.IndexFunc(releases, func(r siteRelease) bool { return r.commit == *releaseCommit })
-	if at < 0 {
-		s.t.Fatalf("add %s to siteReleases first", *releaseCommit)
-	}
-	return releases[at].level
+	// The newest restore point has the open transaction.
+	awaitShown(s, 1, view.PathTier, "the backup has all records", func(status view.TierStatus) bool {
+		return status.Risk != nil && status.Risk.AgeMs == 0
+	})
 }
 
 // writeImportedRows writes each row to a file of its own, and returns their directory. An import stores the paths.
@@ -143,9 +127,6 @@ func (s *site) writeImportedRows() string {
 
 // fillLevel11 stores an index, markers with old timestamps, and a table without a field.
 func (s *site) fillLevel11() {
-	if s.topics[indexedTopic] == nil {
-		return
-	}
 	s.create(indexedTopic, "firn.index=key,header:n", "local.retention.ms=1000", "max.message.bytes=8388608")
 	producer, err := kgo.NewClient(kgo.SeedBrokers(s.broker), kgo.DefaultProduceTopic(indexedTopic), kgo.ManualFlushing(),
 		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerBatchMaxBytes(8<<20), kgo.UnknownTopicRetries(-1))
@@ -166,22 +147,6 @@ func (s *site) fillLevel11() {
 	s.sendCustomer()
 	s.firn("", "topic alter "+customersTopic+" -c firn.export.table=old."+customersTopic+" -c firn.export.schema=infer "+
 		"-c firn.export.interval.ms=1000 -c firn.export.exclude=email -c firn.export.schema.context=.eu")
-}
-
-// fillImported imports each row in a transaction of its own. With the long segment.ms, the first row shares a segment
-// with its marker.
-func (s *site) fillImported() {
-	if s.topics[importedTopic] == nil {
-		return
-	}
-	dir := s.writeImportedRows()
-	s.create(importedTopic, "local.retention.ms=1000")
-	s.create(importedLocalTopic, "remote.storage.enable=false")
-	for _, topic := range []string{importedTopic, importedLocalTopic} {
-		s.firn("", "topic alter "+topic+" -c segment.ms=100y")
-		s.firn("", "import "+topic+" "+dir+" --time time")
-		s.firn("", "topic alter "+topic+" -c retention.ms=50y")
-	}
 }
 
 func (u *user) commit(group, topic string) {

@@ -15,7 +15,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/parquet-go/parquet-go"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -23,40 +22,35 @@ import (
 
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/integration/lake"
-	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/internal/feature"
 )
 
-// siteRelease is a release that has archives with every feature in use, at its highest feature level.
-type siteRelease struct {
-	commit string
-	level  int16
-}
+// siteReleases have archives with every feature in use, at their highest feature level.
+func siteReleases() []string { return []string{release04, release05, release06, release07} }
 
-func siteReleases() []siteRelease {
-	return []siteRelease{
-		{"1f846b96", command.Level8}, {"15841790", command.Level9}, {"32b577a4", command.Level10},
-		{"3c97c202", command.Level11},
-	}
-}
-
-// unpackSite unpacks an archive for the binary of this tree, and starts no node.
+// unpackSite unpacks an archive of testdata/features.
 func unpackSite(t *testing.T, commit, end string) *site {
+	return unpackForSite(t, siteArchive(commit, end), siteSize(end))
+}
+
+// unpackForSite unpacks an archive for the binary of this tree, and starts no node.
+func unpackForSite(t *testing.T, archive string, size int) *site {
 	dir := t.TempDir()
-	must(t, unpack(siteArchive(commit, end), dir))
+	must(t, unpack(archive, dir))
 	binary, err := filepath.Abs(cmp.Or(os.Getenv("FIRN_BIN"), "../../bin/firn"))
 	must(t, err)
-	return newSite(t, binary, dir, siteSize(end))
+	return newSite(t, binary, dir, size)
 }
 
 // eachSite runs a test on some archives of every release, with only the source started.
-func eachSite(t *testing.T, ends []string, test func(s *site, level int16)) {
-	for _, release := range siteReleases() {
+func eachSite(t *testing.T, ends []string, test func(s *site)) {
+	for _, commit := range siteReleases() {
 		for _, end := range ends {
-			t.Run(release.commit+"-"+end, func(t *testing.T) {
-				s := unpackSite(t, release.commit, end)
-				s.addContentOf(release.level)
+			t.Run(commit+"-"+end, func(t *testing.T) {
+				s := unpackSite(t, commit, end)
+				s.addContentOf(commit)
 				s.start([]int{sourceID})
-				test(s, release.level)
+				test(s)
 			})
 		}
 	}
@@ -66,9 +60,9 @@ func eachSite(t *testing.T, ends []string, test func(s *site, level int16)) {
 // replicas, links, ACLs: their state is kept, and they continue to work after an upgrade, at the newest level, and
 // after a restore.
 func TestEveryFeatureContinuesOnWhatAReleaseHasStored(t *testing.T) {
-	eachSite(t, []string{stopped, killed, ofThree}, func(s *site, level int16) {
+	eachSite(t, []string{stopped, killed, ofThree}, func(s *site) {
 		s.start(s.ids())
-		s.awaitLevel(level)
+		s.expectLevel(feature.Lowest)
 		s.expectStored()
 		s.expectStreamsMember()
 		s.advance()
@@ -90,21 +84,16 @@ func TestEveryFeatureContinuesOnWhatAReleaseHasStored(t *testing.T) {
 }
 
 func TestEveryFeatureIsRestoredFromTheBucketOfARelease(t *testing.T) {
-	eachSite(t, []string{killed, ofThree}, func(s *site, level int16) {
+	eachSite(t, []string{killed, ofThree}, func(s *site) {
 		s.restore(0)
 		s.firn("", "link resume old")
-		s.awaitLevel(level)
+		s.expectLevel(feature.Lowest)
 		s.expectStored()
 		s.raise()
 		s.advance()
 		s.finish()
 		s.expectLogin()
 	})
-}
-
-func (s *site) raise() {
-	s.await("the newest level is accepted", func(ctx context.Context) bool { return s.raiseLevel(ctx, newestLevel) })
-	s.awaitLevel(newestLevel)
 }
 
 func (s *site) expectTopics() {
@@ -257,21 +246,13 @@ func (s *site) advanceRegistry() {
 func (s *site) advanceExport() {
 	s.t.Helper()
 	s.firn("", "export "+packedTopic+" --to "+siteDir+"/export")
-	s.expectExport(s.topics[packedTopic])
+	s.expectExportIn("export", s.topics[packedTopic])
 }
 
-func (s *site) expectExport(want []string) {
+func (s *site) expectExportIn(dir string, want []string) {
 	s.t.Helper()
-	files, err := filepath.Glob("export/*.parquet")
-	must(s.t, err)
-	var all []lake.Row
-	for _, file := range files {
-		rows, err := parquet.ReadFile[lake.Row](file)
-		must(s.t, err)
-		all = append(all, rows...)
-	}
-	if got := valuesOf(all); !slices.Equal(got, want) {
-		s.t.Errorf("the export has %.30q", got)
+	if got := valuesOf(readExport[lake.Row](s.t, dir)); !slices.Equal(got, want) {
+		s.t.Errorf("the export in %s has %.30q", dir, got)
 	}
 }
 

@@ -221,24 +221,7 @@ func (s *site) awaitInBucket(u *user, id int) {
 			return !p.Attached && (p.Leader < 0 || p.End < p.LogEnd)
 		})
 	})
-	s.awaitCheckpoints(u, id)
-}
-
-// awaitCheckpoints causes three checkpoints. The first may have begun earlier, and the groups of other brokers may be
-// one checkpoint late.
-func (s *site) awaitCheckpoints(u *user, id int) {
-	s.t.Helper()
-	newest := ""
-	for i := range 4 {
-		awaitShown(s, id, view.PathRestore, "a checkpoint is written", func(preview view.RestorePreview) bool {
-			if len(preview.Checkpoints) == 0 || preview.Checkpoints[0].Key == newest {
-				return false
-			}
-			newest = preview.Checkpoints[0].Key
-			return true
-		})
-		u.alter("log.retention.bytes", fmt.Sprint(1<<40+i))
-	}
+	u.awaitCheckpoints(s.nodes[id].HTTP)
 }
 
 // expectHealthy waits until no node reports more than notices. None may ever doubt its bucket.

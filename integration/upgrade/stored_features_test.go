@@ -17,7 +17,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn/admin/view"
-	"github.com/firnlog/firn/metastore/command"
 )
 
 // call sends a request to the HTTP API, which must succeed, and returns the response.
@@ -41,9 +40,9 @@ func (n *node) call(method, path, body string) string {
 }
 
 // Data of older releases and read replica, undo, share groups, erasure: a replica serves their buckets, and the others
-// work once the level is raised.
+// work after the upgrade.
 func TestNewFeaturesWorkOnWhatReleasesHaveStored(t *testing.T) {
-	for _, commit := range []string{"69aaeac", "49a8531e"} {
+	for _, commit := range []string{"69aaeac", release03} {
 		t.Run(commit, func(t *testing.T) {
 			t.Parallel()
 			dir := t.TempDir()
@@ -57,7 +56,6 @@ func TestNewFeaturesWorkOnWhatReleasesHaveStored(t *testing.T) {
 			replica.stop()
 
 			n := start(t, dir, "firn.http.write=true", "firn.tier.gc.grace.ms=1000", "firn.tier.checkpoint.interval.ms=1000")
-			n.await("the level is raised", func(ctx context.Context) bool { return n.raiseLevel(ctx, command.Level7) })
 			if deleted, err := n.admin.DeleteRecords(t.Context(), kadm.Offsets{historyTopic: {0: {At: 100}}}); err != nil ||
 				deleted.Error() != nil {
 				t.Fatal(deleted, err)

@@ -17,6 +17,8 @@ import (
 
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/cluster/registration"
+	"github.com/firnlog/firn/cmd/firn/httpapi"
+	"github.com/firnlog/firn/internal/feature"
 )
 
 // newestLevel is the highest feature level of this tree.
@@ -117,17 +119,33 @@ func (u *user) awaitOffsets(topic string, start, end int64) {
 	})
 }
 
+// level returns the feature level that a broker reports, or -1 if none responds.
+func (u *user) level(ctx context.Context) int16 {
+	request := kmsg.NewPtrApiVersionsRequest()
+	request.ClientSoftwareName, request.ClientSoftwareVersion = "test", "1"
+	response, err := request.RequestWith(ctx, u.client)
+	if err != nil {
+		return -1
+	}
+	for _, finalized := range response.FinalizedFeatures {
+		if finalized.Name == feature.Name {
+			return finalized.MaxVersionLevel
+		}
+	}
+	return 0
+}
+
 func (u *user) awaitLevel(want int16) {
 	u.t.Helper()
-	u.await("the cluster is at its feature level", func(ctx context.Context) bool {
-		request := kmsg.NewPtrApiVersionsRequest()
-		request.ClientSoftwareName, request.ClientSoftwareVersion = "test", "1"
-		response, err := request.RequestWith(ctx, u.client)
-		return err == nil && slices.ContainsFunc(response.FinalizedFeatures,
-			func(f kmsg.ApiVersionsResponseFinalizedFeature) bool {
-				return f.Name == levelFeature && f.MaxVersionLevel == want
-			})
-	})
+	u.await(fmt.Sprint("the feature level is ", want), func(ctx context.Context) bool { return u.level(ctx) == want })
+}
+
+// expectLevel does not wait, because no node may serve at a lower level.
+func (u *user) expectLevel(want int16) {
+	u.t.Helper()
+	if got := u.level(u.t.Context()); got != want {
+		u.t.Fatalf("the feature level is %d, not %d", got, want)
+	}
 }
 
 // alter changes a setting of all brokers.
@@ -136,6 +154,25 @@ func (u *user) alter(name, value string) {
 	answers, err := u.admin.AlterBrokerConfigs(u.t.Context(), []kadm.AlterConfig{{Name: name, Value: &value}})
 	if err != nil || answers[0].Err != nil {
 		u.t.Fatalf("set %s: %v, %v", name, answers, err)
+	}
+}
+
+// awaitCheckpoints causes three checkpoints, and asks an HTTP listener for them. The first may have begun earlier, and
+// the groups of other brokers may be one checkpoint late.
+func (u *user) awaitCheckpoints(address string) {
+	u.t.Helper()
+	newest := ""
+	for i := range 4 {
+		u.await("a checkpoint is written", func(ctx context.Context) bool {
+			var preview view.RestorePreview
+			err := httpapi.Get(ctx, address, view.PathRestore, &preview)
+			if err != nil || len(preview.Checkpoints) == 0 || preview.Checkpoints[0].Key == newest {
+				return false
+			}
+			newest = preview.Checkpoints[0].Key
+			return true
+		})
+		u.alter("log.retention.bytes", fmt.Sprint(1<<40+i))
 	}
 }
 
