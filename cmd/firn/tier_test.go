@@ -79,15 +79,15 @@ func TestTierCommands(t *testing.T) {
 	for _, test := range []struct {
 		line, want, failed string
 	}{
-		{line: "tier status", want: `TOPIC PARTITION LOG START REMOTE OBJECTS BYTES LOCAL BYTES TO UPLOAD LEADER
-flights 0 0 0–900 9 5.0 MiB 900–1000 1.0 MiB 0 B 0
-flights 1 - 0–0 0 0 B offline - - 0
-flights 2 - 0–0 0 0 B on broker 2 - - 2
-flights 3 0 0–0 0 0 B 7–9 1.0 KiB 0 B 2
-other 0 0 0–0 0 0 B 0–5 0 B 0 B 0
+		{line: "tier status", want: `TOPIC PARTITION LOG START REMOTE OBJECTS BYTES LOCAL BYTES TO UPLOAD AT RISK LEADER
+flights 0 0 0–900 9 5.0 MiB 900–1000 1.0 MiB 0 B - 0
+flights 1 - 0–0 0 0 B offline - - - 0
+flights 2 - 0–0 0 0 B on broker 2 - - - 2
+flights 3 0 0–0 0 0 B 7–9 1.0 KiB 0 B - 2
+other 0 0 0–0 0 0 B 0–5 0 B 0 B - 0
 `},
-		{line: "tier status other", want: `TOPIC PARTITION LOG START REMOTE OBJECTS BYTES LOCAL BYTES TO UPLOAD
-other 0 0 0–0 0 0 B 0–5 0 B 0 B
+		{line: "tier status other", want: `TOPIC PARTITION LOG START REMOTE OBJECTS BYTES LOCAL BYTES TO UPLOAD AT RISK
+other 0 0 0–0 0 0 B 0–5 0 B 0 B -
 `},
 		{line: "tier status nope", failed: "topic nope is not tiered"},
 		{line: "tier ls flights", want: `PARTITION START END EPOCH BYTES NEWEST KEY

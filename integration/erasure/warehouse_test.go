@@ -3,6 +3,7 @@
 package erasure
 
 import (
+	"path"
 	"slices"
 	"strings"
 	"testing"
@@ -12,8 +13,10 @@ import (
 
 	"github.com/firnlog/firn"
 	"github.com/firnlog/firn/admin/view"
+	"github.com/firnlog/firn/integration/machine"
 	"github.com/firnlog/firn/integration/testbed"
 	"github.com/firnlog/firn/internal/settings"
+	"github.com/firnlog/firn/internal/vfs"
 )
 
 const (
@@ -39,6 +42,19 @@ func expectFormer(c *testbed.Cluster, want ...string) {
 	if !slices.Equal(got, want) {
 		c.Errorf("the receipt names %q, want %q", got, want)
 	}
+}
+
+// Before the metadata recorded the locations of tables, a broker stored its first warehouse in a file.
+func TestTablesInTheWarehouseOfABrokersFileAreNamedInTheEstimate(t *testing.T) {
+	withTable(t, func(c *testbed.Cluster, _ *testbed.LogLines) {
+		files, name := c.Member(1).Disks.Files, machine.DataDir+"/export/warehouse"
+		c.Must(files.MkdirAll(path.Dir(name)))
+		c.Must(vfs.WriteFileAtomic(files, name, []byte(testbed.SharedStore+"/first")))
+		c.Configure(1, "t", "firn.export.table=web.new")
+		c.AwaitRows("web.new", 20)
+		_, estimate := c.HTTP(1, "POST", view.PathErasureDryRun+"/t?format=offsets", "0:8\n")
+		testbed.ExpectWords(t, estimate, "the former table web.new at "+testbed.SharedStore+"/first/web/new, if it exists")
+	})
 }
 
 func TestTablesInAFormerWarehouseLoseErasedRows(t *testing.T) {

@@ -3,6 +3,7 @@
 package readreplica
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -27,7 +28,8 @@ func TestPackedObjectsGiveNoAbortedRecordsToConsumersShareGroupsOrTables(t *test
 		topic, _ := r.Image().TopicInfo("orders")
 		_, items, err := r.Inspect().Items(kafka.TopicIDPartition{ID: topic.ID})
 		w.Must(err)
-		w.Equal("an object is packed", command.HasPacked(items), true)
+		packed := func(item command.Item) bool { return item.Summary().Flags&command.Packed != 0 }
+		w.Equal("an object is packed", slices.ContainsFunc(items, packed), true)
 		short := func(text string) string { return strings.ReplaceAll(text, word, "word") }
 		w.Equal("records", short(r.Read("orders", kgo.FetchIsolationLevel(kgo.ReadCommitted()))), "2:word")
 		w.Equal("shared records", short(r.worker(earliest, "share.isolation.level=read_committed").drain()), "2:word")

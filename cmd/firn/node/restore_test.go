@@ -59,8 +59,8 @@ events  0          20–30         10     1000080
 events  0          50–80         30     1000080
 Known to be lost: 40 offsets in 1 partition.
 Records written after a partition's last report may be lost too. The oldest report is from 2026-01-02T03:04:00Z.
-The loss is unknown in 1 partition: the checkpoint does not say how far those logs had come. That needs
-feature level 9, and a report of their leaders.
+The loss is unknown in 1 partition: the checkpoint does not say how far those logs had come. It has
+no report of their leaders.
 
 A restore, even of one topic, takes over the whole old cluster: if that still runs, it stops uploading.
 

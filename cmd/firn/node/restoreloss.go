@@ -83,7 +83,7 @@ func (r *restoreResult) writeLoss(w io.Writer) error {
 	}
 	if loss.unreported > 0 {
 		fmt.Fprintf(w, "The loss is unknown in %s: the checkpoint does not say how far those logs had come. "+
-			"That needs\nfeature level 9, and a report of their leaders.\n", human.Count(loss.unreported, "partition"))
+			"It has\nno report of their leaders.\n", human.Count(loss.unreported, "partition"))
 	}
 	if r.OffsetsReused == restore.ReuseRequested {
 		fmt.Fprintln(w, "As requested, new records get the offsets of lost ones. A reader that stores its own offsets "+

@@ -72,14 +72,13 @@ func statusCommand() *cobra.Command {
 // (size before packing) appears only if packing saves space, and LEADER only if a broker other than the queried one
 // leads a partition.
 func (s *tierStatus) WriteText(w io.Writer) error {
-	header := []string{"TOPIC", "PARTITION", "LOG START", "REMOTE", "OBJECTS", "BYTES", "LOCAL", "BYTES", "TO UPLOAD"}
+	header := []string{
+		"TOPIC", "PARTITION", "LOG START", "REMOTE", "OBJECTS", "BYTES", "LOCAL", "BYTES", "TO UPLOAD", "AT RISK",
+	}
 	const plainColumn = 6
 	packed := slices.ContainsFunc(s.Partitions, func(p view.TierPartition) bool { return p.PlainBytes > p.Bytes })
 	if packed {
 		header = slices.Insert(header, plainColumn, "PLAIN")
-	}
-	if s.Risk != nil {
-		header = append(header, "AT RISK")
 	}
 	troubled := s.Risk != nil && len(s.Risk.Reasons) > 0
 	if troubled {
@@ -95,12 +94,9 @@ func (s *tierStatus) WriteText(w io.Writer) error {
 	for _, p := range s.Partitions {
 		row := []string{p.Topic, strconv.Itoa(int(p.Partition)), knownOffset(p.LogStart),
 			fmt.Sprintf("%d–%d", p.Start, p.End), cli.Decimal(p.Segments), human.Bytes(p.Bytes),
-			s.localRange(p), localSize(p.LocalBytes), localSize(p.UploadLagBytes)}
+			s.localRange(p), localSize(p.LocalBytes), localSize(p.UploadLagBytes), atRisk(p.AtRiskMs, p.State)}
 		if packed {
 			row = slices.Insert(row, plainColumn, human.Bytes(p.PlainBytes))
-		}
-		if s.Risk != nil {
-			row = append(row, atRisk(p.AtRiskMs, p.State))
 		}
 		if troubled {
 			row = append(row, cmp.Or(p.State, "-"))
