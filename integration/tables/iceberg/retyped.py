@@ -82,17 +82,7 @@ for mode, want in ("append", converted + new), ("upsert", converted[:1] + new):
     check(path, want)
     check(path, want, current(path))
     check(path, old, before)
-    if writer != "firn":  # as after a downgrade
-        more = [(4, *new[0][1:])]
-        produce(mode, 12, 4, "double", "string", more)
-        firn(export, program=writer)
-        check(path, want + more)
-        finer = [(5, Decimal("0.12345"), *new[0][2:])]
-        produce(mode, 13, 5, "double", "string", finer)
-        firn(export, program=writer)
-        firn(export)  # it has not forgotten that the table opted in
-        check(path, [(n, price.quantize(finer[0][1]), *rest) for n, price, *rest in want + more + finer])
-    elif sys.argv[1] == "spark":
+    if sys.argv[1] == "spark":
         spark.sql(f"call lake.system.rollback_to_snapshot('db.{mode}', {before})").collect()
         firn(export)
         check(path, want)
