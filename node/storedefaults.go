@@ -27,8 +27,6 @@ const (
 	defaultBackupInterval = 5 * time.Second
 	// lockedBucketKey is set under image.DefaultsName if the bucket locked new objects when the backup would have come on.
 	lockedBucketKey = "bucket.locked"
-	// topicsTieredKey is set under image.DefaultsName once the topics that preceded the object store are tiered.
-	topicsTieredKey = "topics.tiered"
 	// storeDefaultsTimeout limits the first attempt to apply the defaults, which blocks the node's start.
 	storeDefaultsTimeout = 2 * time.Second
 )
@@ -116,9 +114,13 @@ func withoutStore(img *image.Image, own kafka.BrokerID) (brokers []kafka.BrokerI
 // tierTopics makes the topics tiered for which nobody has decided otherwise.
 func (s *storeDefaults) tierTopics(ctx context.Context, img *image.Image) error {
 	b := s.base
-	if img.BrokerConfig(image.DefaultsName)[topicsTieredKey] != "" || !b.Config.Topics.RemoteStorage ||
-		slices.Contains(img.Settings().Set(settings.RemoteStorageDefault), "false") {
+	noted := img.BrokerConfig(image.DefaultsName)[base.TopicsTieredKey]
+	declined := !b.Config.Topics.RemoteStorage || slices.Contains(img.Settings().Set(settings.RemoteStorageDefault), "false")
+	switch {
+	case noted == "true", noted == "false" && declined:
 		return nil
+	case declined:
+		return s.note(ctx, base.TopicsTieredKey, "false")
 	}
 	for listed := range img.Topics() {
 		// A client may have changed the topic while the earlier ones were committed.
@@ -140,7 +142,7 @@ func (s *storeDefaults) tierTopics(ctx context.Context, img *image.Image) error 
 		b.Logger.Info("enabled tiered storage for an existing topic, because the cluster has an object store; its records "+
 			"are uploaded, and the store bills them until retention removes them", "topic", topic.Name)
 	}
-	return s.note(ctx, topicsTieredKey, "true")
+	return s.note(ctx, base.TopicsTieredKey, "true")
 }
 
 // enableBackup enables the backup, as a default that every explicit setting overrides. It leaves the backup off if the
@@ -148,8 +150,7 @@ func (s *storeDefaults) tierTopics(ctx context.Context, img *image.Image) error 
 // bucket is not probed.
 func (s *storeDefaults) enableBackup(ctx context.Context, img *image.Image) error {
 	b, noted := s.base, img.BrokerConfig(image.DefaultsName)
-	if _, explicit := backupInterval(b, img); explicit || noted[settings.BackupIntervalMs]+noted[lockedBucketKey] != "" ||
-		!img.Supports(feature.BackupByDefault) {
+	if _, explicit := backupInterval(b, img); explicit || noted[settings.BackupIntervalMs]+noted[lockedBucketKey] != "" {
 		return nil
 	}
 	interval := strconv.FormatInt(defaultBackupInterval.Milliseconds(), 10)

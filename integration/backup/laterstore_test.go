@@ -106,6 +106,20 @@ func TestStoreTiersNoTopicWhileOneNodeSaysSo(t *testing.T) {
 	})
 }
 
+func TestTopicsThatLostSettingsFilesLeftUntieredStaySoAfterARestore(t *testing.T) {
+	withDefault(t, 1, func(c *testbed.Cluster) {
+		c.Member(1).Settings = []string{"firn.remote.storage.default=false"}
+		c.Begin(1)
+		createPlain(c, "t")
+		c.Sleep(aPoint)
+		loseAllDisks(c)
+		c.Member(1).Settings = nil
+		restore(c, firn.RestoreOptions{})
+		c.Sleep(aPoint)
+		c.ExpectSetting("t", tieredSetting, "false", 1)
+	})
+}
+
 func TestStoreDefaultsWaitForABrokerWithAnotherStore(t *testing.T) {
 	testbed.InCluster(t, 1, 1, nil, func(c *testbed.Cluster) {
 		c.DefaultBackup = true

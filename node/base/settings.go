@@ -80,3 +80,7 @@ func (m *Metadata) FlushPolicy() storage.FlushPolicy {
 	}
 	return storage.FlushGroup
 }
+
+// TopicsTieredKey is set under image.DefaultsName. It is "true" once the topics that preceded the object store need no
+// change, and "false" while a node's settings keep them untiered.
+const TopicsTieredKey = "topics.tiered"

@@ -50,12 +50,8 @@ func takeBrokerSettings(t *target) error {
 			wanted[name] = configs
 		}
 	}
-	// The configuration files may be lost too, so their choice about the backup becomes the new cluster's default.
-	if value, set := t.from.Checkpoint.StaticConfigs[settings.BackupIntervalMs]; set && !t.replaces {
-		defaults := map[string]string{}
-		maps.Copy(defaults, wanted[image.DefaultsName])
-		defaults[settings.BackupIntervalMs] = value
-		wanted[image.DefaultsName] = defaults
+	if !t.replaces {
+		wanted[image.DefaultsName] = inheritedDefaults(t.from.Checkpoint)
 	}
 	var commands []command.Command
 	for _, name := range namesOf(wanted, outdated.BrokerConfigNames()) {
@@ -66,6 +62,20 @@ func takeBrokerSettings(t *target) error {
 		commands = append(commands, alterations(command.ResourceBroker, name, before, after)...)
 	}
 	return t.apply(commands...)
+}
+
+// inheritedDefaults returns the defaults of a restored cluster. The configuration files may be lost too, so their
+// choices about the backup and about leaving the existing topics untiered become part of them.
+func inheritedDefaults(root checkpoint.Root) map[string]string {
+	defaults := map[string]string{}
+	maps.Copy(defaults, root.SingleBrokerConfigs[image.DefaultsName])
+	if value, set := root.StaticConfigs[settings.BackupIntervalMs]; set {
+		defaults[settings.BackupIntervalMs] = value
+	}
+	if defaults[base.TopicsTieredKey] == "false" {
+		defaults[base.TopicsTieredKey] = "true"
+	}
+	return defaults
 }
 
 func takeGroupSettings(t *target) error {
