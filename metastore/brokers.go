@@ -175,9 +175,17 @@ func (t *transition) setFeatureLevel(cmd command.SetFeatureLevel) error {
 	} else {
 		t.batch.Set(state.SpaceMetadata, key, encodeNumber(int64(cmd.Level)))
 	}
+	if t.image.Supports(feature.LevelGuard) {
+		t.batch.Set(state.SpaceMetadata, []byte(levelGuard), []byte{recordVersion2})
+	}
 	t.delta.FeaturesChanged = true
 	return nil
 }
+
+// levelGuard is a key that exists from feature.LevelGuard on. It parses as broker settings of an unsupported version,
+// which stops a single node of 0.7 or earlier. Such a node does not check the feature level, and would ignore the
+// newer formats.
+const levelGuard = string(keyBrokerConfig) + "\x00level"
 
 func (l *loader) loadFeatures() error {
 	return l.metadata.Scan([]byte{keyFeature}, func(key, value []byte) error {

@@ -58,7 +58,7 @@ func TestACeilingStaysUntilTheRemoteEndReachesIt(t *testing.T) {
 }
 
 func TestNoCeilingIsStoredBelowLevel9(t *testing.T) {
-	m, _ := withCeilings(t, command.Level8)
+	m, _ := withCeilings(t, 8)
 	expectCeilings(t, m, 0, 0)
 }
 

@@ -87,7 +87,7 @@ func (l *loader) loadBrokers() error {
 func (l *loader) loadConfigs() error {
 	for _, kind := range []byte{keyBrokerConfig, keyGroupConfig} {
 		err := l.metadata.Scan([]byte{kind}, func(key, value []byte) error {
-			if string(key) == accessGuard {
+			if string(key) == accessGuard || string(key) == levelGuard {
 				return nil
 			}
 			configs, err := parseConfigs(value)

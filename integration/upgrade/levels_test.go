@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"github.com/firnlog/firn/integration/launch"
-	"github.com/firnlog/firn/internal/defect"
 	"github.com/firnlog/firn/internal/feature"
 )
 
@@ -48,9 +47,6 @@ func TestANewSingleNodeGoesBackFromTheLevelOfTheLatestRelease(t *testing.T) {
 }
 
 func TestASingleNodeOfTheLatestReleaseRejectsTheNewestLevel(t *testing.T) {
-	if defect.Expect(t, "a single node of 0.7 does not check its feature level", `the latest release serves`) {
-		return
-	}
 	dir := t.TempDir()
 	n := start(t, filepath.Join(dir, "data"))
 	n.expectLevel(newestLevel)
@@ -58,8 +54,9 @@ func TestASingleNodeOfTheLatestReleaseRejectsTheNewestLevel(t *testing.T) {
 	older, err := launch.Firn{Binary: *latestBinary, Dir: dir, CPU: launch.AnyCPU, Settings: smallNode}.Start(t.Context())
 	if err == nil {
 		older.Kill()
-		t.Error("the latest release serves at a level that it does not know")
+		t.Fatal("the latest release serves at a level that it does not know")
 	}
+	t.Log(err)
 }
 
 // alone returns the settings of node 1 without a cluster.

@@ -13,18 +13,8 @@ const Feature = feature.Name
 // The levels of Feature by number, for tests and for code that handles a level as a whole. To check for a single
 // capability, use its named constant in package feature.
 const (
-	Level1 = iota + 1
-	Level2
-	Level3
-	Level4
-	Level5
-	Level6
-	Level7
-	Level8
-	Level9
-	Level10
-	Level11
-	Level12
+	Level11 = 11
+	Level12 = 12
 )
 
 // RaiseCommand returns the command line that raises a cluster to a feature level. Errors and health findings quote it.

@@ -60,7 +60,7 @@ func TestACeilingLiesAboveAllThatAClientMayHaveSeen(t *testing.T) {
 		"a pending ceiling":                 {change: func(p *Plan) { p.Topics[0].Partitions[0].PendingCeiling = 900 }, want: 900 + margin},
 		"a partition without a tier state":  {change: func(p *Plan) { p.Topics[0].Partitions[0] = Partition{} }, want: margin},
 		"a skipped checkpoint":              {change: func(p *Plan) { p.Damaged = []string{"x"} }, want: 150 + checkpoint.MaxMargin},
-		"a checkpoint of an older level":    {change: func(p *Plan) { p.Checkpoint.FeatureLevel = command.Level7 }, want: 150 + checkpoint.MaxMargin},
+		"a checkpoint of an older level":    {change: func(p *Plan) { p.Checkpoint.FeatureLevel = 7 }, want: 150 + checkpoint.MaxMargin},
 		"a successor's corrupt checkpoints": {change: func(p *Plan) { p.unreadableSuccessor = true }, want: 150 + margin + checkpoint.MaxMargin},
 		"a topic that gets a new id":        {change: func(p *Plan) { p.Topics[0].Tiered = false }},
 		"the registry's topic":              {change: func(p *Plan) { p.Topics[0].Configs[settings.RegistryManaged] = "true" }},

@@ -18,7 +18,7 @@ func TestARecoveryTakesTheLargestMarginWhereARestoreDoes(t *testing.T) {
 	}{
 		"an intact bucket":               {command.Level11, false, 10 + checkpoint.MinMargin},
 		"an unreadable upload":           {command.Level11, true, checkpoint.MaxMargin},
-		"a checkpoint of an older level": {command.Level8, false, 10 + checkpoint.MaxMargin},
+		"a checkpoint of an older level": {8, false, 10 + checkpoint.MaxMargin},
 	} {
 		c := newCluster(t)
 		c.image = c.image.WithFeatureLevel(command.Feature, test.level)

@@ -68,7 +68,7 @@ func States() []State {
 		}},
 		setting("untiered", "remote.storage.enable", "false"),
 		setting("invalid-setting", "segment.ms", "never"),
-		level(command.Level2), level(command.Level3), level(command.Level4), level(command.Level5),
+		level(2), level(3), level(4), level(5),
 	}
 }
 
