@@ -18,6 +18,7 @@ import (
 
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/cmd/firn/cli"
+	"github.com/firnlog/firn/internal/defect"
 )
 
 const (
@@ -72,14 +73,33 @@ func TestHistorySeeksLikePlainRecordsDespiteMarkersWithTheBrokersTime(t *testing
 
 func TestHistorySeeksLikePlainRecordsInSegmentsWithoutTimeBounds(t *testing.T) {
 	t.Parallel()
-	r := newHistoryRig(restoredWindowRig(t, "unbounded-history"), "plain", "imported", "replayed")
+	r := unboundedHistory(t, "plain", "imported", "replayed")
+	r.compareInBucket()
+	r.compareAfterTrim(slices.Max(r.records[1 : len(r.records)/2]))
+}
+
+func TestHistoryStartsAtALateRecordOfASegmentWithoutTimeBounds(t *testing.T) {
+	t.Parallel()
+	if defect.Expect(t, "such a segment knows only its first timestamp", `plain is shown from \d+`) {
+		return
+	}
+	r := unboundedHistory(t, "plain")
+	for len(r.records) > 1 {
+		r.trim(r.records[1])
+		if oldest := r.history("plain").Summary.Oldest; oldest > r.records[0] {
+			t.Fatalf("plain is shown from %d, but starts at %d", oldest, r.records[0])
+		}
+	}
+}
+
+func unboundedHistory(t *testing.T, topics ...string) *historyRig {
+	t.Helper()
+	r := newHistoryRig(restoredWindowRig(t, "unbounded-history"), topics...)
 	r.begin = windowEpoch
 	for _, record := range r.consume("plain -o :end") {
 		r.records = append(r.records, record.Timestamp)
 	}
-	r.compareInBucket()
-	// Such a segment knows only its first timestamp, which is no lower bound for a late record that becomes the first.
-	r.compareAfterTrim(slices.Max(r.records[1 : len(r.records)/2]))
+	return r
 }
 
 func newHistoryRig(r *windowRig, topics ...string) *historyRig {
