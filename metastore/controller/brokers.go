@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
@@ -138,6 +139,13 @@ func Beat(img *image.Image, sessions *Sessions, h Heartbeat) (command.Command, e
 	case broker.Epoch != h.Epoch:
 		return nil, fmt.Errorf("broker %d has re-registered with epoch %d, after epoch %d: %w",
 			h.ID, broker.Epoch, h.Epoch, kafka.StaleBrokerEpoch)
+	case slices.ContainsFunc(broker.Features, func(f image.FeatureRange) bool {
+		return f.Name == feature.Name && f.Max < img.FeatureLevel(f.Name)
+	}):
+		// The upgrade at startup has raised the level while this broker was unreachable. Of all responses to a heartbeat,
+		// only this error code makes it stop.
+		return nil, fmt.Errorf("broker %d does not support level %d of %s: start it with a newer release: %w",
+			h.ID, img.FeatureLevel(feature.Name), feature.Name, kafka.DuplicateBrokerRegistration)
 	}
 	sessions.Hear(h.ID, sessions.now)
 	sessions.Follows(h.ID, h.Index)

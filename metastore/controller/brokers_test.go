@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"errors"
 	"fmt"
 	"strconv"
 	"strings"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 
+	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
@@ -363,5 +365,14 @@ func (p *play) print() {
 			}
 			p.out.WriteString("\n")
 		}
+	}
+}
+
+func TestAHeartbeatOfABrokerThatDoesNotSupportTheLevelIsFatal(t *testing.T) {
+	img := image.Empty().WithBroker(&image.Broker{
+		ID: 1, Fenced: true, Features: []image.FeatureRange{{Name: feature.Name, Max: feature.Lowest - 1}},
+	}).WithFeatureLevel(feature.Name, feature.Lowest)
+	if cmd, err := Beat(img, nil, Heartbeat{ID: 1}); cmd != nil || !errors.Is(err, kafka.DuplicateBrokerRegistration) {
+		t.Errorf("the heartbeat results in %v, %v", cmd, err)
 	}
 }
