@@ -2,13 +2,16 @@ package node
 
 import (
 	"context"
+	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn/cluster/registration"
+	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/node/config"
 )
 
@@ -44,6 +47,24 @@ func TestANodeServesAtARaisedFeatureLevel(t *testing.T) {
 		client.Close()
 		if err := node.Stop(context.Background()); err != nil {
 			t.Fatal(err)
+		}
+	}
+}
+
+func TestASingleNodeRejectsAFeatureLevelThatItDoesNotSupport(t *testing.T) {
+	cfg, err := config.Load(config.Sources{DataDir: t.TempDir(), Set: []string{
+		"listeners=PLAINTEXT://127.0.0.1:0", "firn.http.listener=127.0.0.1:0",
+	}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, known := range []int16{feature.Lowest + 1, feature.Lowest, feature.Lowest + 1} {
+		node, err := Start(t.Context(), cfg, Dependencies{Features: []command.FeatureRange{{Name: feature.Name, Max: known}}})
+		if err == nil {
+			err = node.Stop(context.Background())
+		}
+		if (err == nil) != (known > feature.Lowest) || err != nil && !strings.Contains(err.Error(), "run a newer release") {
+			t.Fatalf("a node that supports up to level %d: %v", known, err)
 		}
 	}
 }

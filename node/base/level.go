@@ -20,6 +20,15 @@ func (o Options) KnownLevel() int16 {
 	return feature.Lowest
 }
 
+// checkLevel rejects metadata that a newer release has raised to a feature level that this one does not support.
+func (m *Metadata) checkLevel() error {
+	if level := m.Meta.Image().FeatureLevel(feature.Name); level > m.KnownLevel() {
+		return fmt.Errorf("the metadata is at level %d of %s, but release %s supports only up to %d: run a newer release",
+			level, feature.Name, buildinfo.Release, m.KnownLevel())
+	}
+	return nil
+}
+
 // checkInitialLevel rejects a firn.initial.version at which no cluster can start. The setting has no effect on a node
 // that has metadata, or in a restore, so a value that is left from an older release causes only a warning there.
 func (o Options) checkInitialLevel() error {

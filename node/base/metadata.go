@@ -140,6 +140,11 @@ func OpenMetadata(ctx context.Context, parts *lifecycle.Parts, options Options) 
 	if err := m.await(ctx); err != nil {
 		return nil, err
 	}
+	if cluster == nil { // otherwise the controller rejects this node
+		if err := m.checkLevel(); err != nil {
+			return nil, err
+		}
+	}
 	if err := m.claim(ctx); err != nil {
 		return nil, err
 	}
