@@ -40,7 +40,7 @@ func TestMakeTheArchivesOfBegunCommands(t *testing.T) {
 	must(t, os.MkdirAll("sales/country=NO", 0o755))
 	must(t, os.WriteFile("sales/country=NO/a.csv", []byte("a,b\n1,2\n"), 0o644))
 	s.firn("", importSales)
-	if *releaseCommit != release03 {
+	if hasReplay(*releaseCommit) {
 		s.killAfterACommit(replayPacked+" --rate 3", copyTopic, oldRecords)
 	}
 	s.killAfterACommit(importRows, rowsTopic, len(begunRows()))

@@ -37,6 +37,10 @@ const (
 
 func begunArchive(commit string) string { return filepath.Join("testdata", "begun", commit+".tar.gz") }
 
+func hasReplay(commit string) bool {
+	return !slices.Contains([]string{release02, release03, release04, release05}, commit)
+}
+
 // begunRows are the values of the file that importRows reads.
 func begunRows() (values []string) {
 	for n := range 50_000 {
@@ -66,7 +70,7 @@ func TestCommandsThatAReleaseHasBegunFinishExactlyOnce(t *testing.T) {
 			s.expectLevel(feature.Lowest)
 			s.finishTwice(importRows, rowsTopic, begunRows())
 			s.finishTwice(importSales, salesTopic, []string{s.read(salesTopic, 1)[0]})
-			if commit != release03 { // which has no replay
+			if hasReplay(commit) {
 				s.finishTwice(replayPacked, copyTopic, oldValues(packedTopic))
 			}
 			for range 2 {
@@ -116,7 +120,7 @@ func (s *site) finishOrders(commit string) {
 	if slices.Sort(prices); !slices.Equal(prices, []int64{10, 11, 12}) {
 		s.t.Errorf("the rows have the prices %v", prices)
 	}
-	if commit != release03 { // which makes a text column of orderTime
+	if commit != release02 && commit != release03 { // which make a text column of orderTime
 		return
 	}
 	type text struct {

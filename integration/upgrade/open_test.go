@@ -25,7 +25,14 @@ import (
 )
 
 // The commits of some releases.
-const release03, release04, release05, release06, release07 = "49a8531e", "1f846b96", "15841790", "32b577a4", "3c97c202"
+const (
+	release02 = "765d2a5"
+	release03 = "49a8531e"
+	release04 = "1f846b96"
+	release05 = "15841790"
+	release06 = "32b577a4"
+	release07 = "3c97c202"
+)
 
 // How the node that made an archive has ended.
 const (
@@ -51,9 +58,9 @@ var smallNode = []string{
 	"transaction.abort.timed.out.transaction.cleanup.interval.ms=100", "log.cleaner.enable=false",
 }
 
-// Data of older releases and transactions, compaction, tiered storage, restore: it reaches the lowest feature level that
-// serves without a command, and has the same records. The tiered topics are restored from the bucket as the release has
-// left it, and after the upgrade.
+// Data of older releases and transactions, compaction, tiered storage, restore: it reaches feature.Lowest without a
+// command, and has the same records. The tiered topics are restored from the bucket as the release has left it, and
+// after the upgrade.
 func TestWhatReleasesHaveStoredOpens(t *testing.T) {
 	archives, err := filepath.Glob(archiveOf("*", "*"))
 	if err != nil || len(archives) < 2 {
