@@ -11,13 +11,13 @@ import (
 	"github.com/firnlog/firn/internal/rpc"
 )
 
-func TestRPCListHasEveryRPCOfARelease(t *testing.T) {
-	releases := []string{"0.3", "0.4", "0.5", "0.6", "0.7"}
+func TestRPCListHasEveryRPCOfTheLatestRelease(t *testing.T) {
+	var unreleased []string // the names of the RPCs that were added since
 	names := Names(t, rpcList)
 	for _, spec := range rpc.Table() {
 		listed := slices.ContainsFunc(names, func(name string) bool { return strings.HasPrefix(name, spec.Name+" ") })
-		if !listed && spec.Encoding != rpc.Binary && slices.Contains(releases, spec.Since) {
-			t.Errorf("%s is not in the list: call CheckRPC in the package that declares its method", spec.Name)
+		if !listed && spec.Encoding != rpc.Binary && !slices.Contains(unreleased, spec.Name) {
+			t.Errorf("%s is not in the list: call CheckRPC where its method is declared, or add it to unreleased", spec.Name)
 		}
 	}
 }

@@ -40,27 +40,28 @@ func TestEveryKindHasARow(t *testing.T) {
 	}
 }
 
+// These are the RPCs of the latest release.
 func TestReleasedKindsKeepTheirLetterTransportAndEncoding(t *testing.T) {
 	for _, want := range []struct {
-		since     string
 		transport Transport
 		encoding  Encoding
 		letters   string
 	}{
-		{"0.3", ToController, Binary, "RBITQFCMG"}, {"0.3", ToBroker | ToController, JSON, "VH"},
-		{"0.3", ToBroker, JSON, "KLB"}, {"0.3", ToBroker, Binary, "k"}, {"0.3", ToBroker, Gob, "ahcdefg"},
-		{"0.4", ToController, Binary, "S"}, {"0.4", ToController, JSON, "AN"},
-		{"0.4", ToBroker, JSON, "UPXr"}, {"0.4", ToBroker, Binary, "x"}, {"0.4", ToBroker, Gob, "noOEqjw"},
-		{"0.5", ToController, Binary, "Z"}, {"0.5", ToBroker, JSON, "Y"},
+		{ToController, Binary, "RBSITZQFCMG"},
+		{ToController, JSON, "AN"},
+		{ToBroker, Gob, "noOEDpqahjcdefgyw"},
+		{ToBroker | ToController, JSON, "VH"},
+		{ToBroker, JSON, "KsUPiYXLBr"},
+		{ToBroker, Binary, "xk"},
+		{ToController, Gob, "Wbv"},
+		{ToBroker | ToController, Gob, "u"},
 	} {
-		var letters []byte
-		for _, spec := range Table() {
-			if spec.Since == want.since && spec.Transport == want.transport && spec.Encoding == want.encoding {
-				letters = append(letters, spec.Kind)
+		for _, letter := range []Kind(want.letters) {
+			if !slices.ContainsFunc(Table(), func(spec Spec) bool {
+				return spec.Kind == letter && spec.Transport == want.transport && spec.Encoding == want.encoding
+			}) {
+				t.Errorf("%+v: the table lacks %c", want, letter)
 			}
-		}
-		if string(letters) != want.letters {
-			t.Errorf("%+v: the table has %s", want, letters)
 		}
 	}
 }
