@@ -108,7 +108,7 @@ func (c *court) decide() command.Command {
 	case 9:
 		return command.ChangePartitions{Changes: controller.Reassign(img, nil)}
 	case 10:
-		return command.ChangePartitions{Changes: controller.Balance(img, c.sessions)}
+		return command.ChangePartitions{Changes: controller.Balance(img, c.sessions, nil)}
 	case 11, 12, 13, 14:
 		return c.move(img)
 	default:

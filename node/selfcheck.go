@@ -25,6 +25,7 @@ func (p *partitions) checkSelf(b *base.Base, disconnect func()) {
 		Metadata: b.Meta, Disks: b.Disks, Replicas: p.replicas, DiskTimeout: b.Config.Log.DiskTimeout,
 		SessionTimeout: b.Config.Quorum.SessionTimeout, FetchWait: b.Config.Followers.MaxWait,
 		Overdue: p.fetcher.Unreachable, Ping: p.ping, Disconnect: disconnect, ReportSilence: b.Config.Quorum.EarlyFailOver,
+		Corrupt: p.replicas.Corrupt,
 		SendStatus: func(ctx context.Context, status *controller.Status) (controller.Verdict, error) {
 			return registration.SendStatus(ctx, metastore.ControllerView{Store: b.Meta}, status)
 		},

@@ -15,13 +15,14 @@ import (
 
 // If a corrupt local segment is already uploaded, its records are read from the bucket until tiered storage deletes the
 // local copy. Otherwise the replica resigns, to have its log replaced (resign.go). Until the segment is deleted or the
-// replica can resign, a leader tries to hand the leadership to another replica, and stays in the ISR.
+// replica can resign, a leader tries to hand the leadership to another replica, and stays in the ISR. The broker also
+// reports the log to the controller, so that leader balancing does not undo the handover.
 
 const (
 	// corruptionInterval is how often the corrupt logs are checked.
 	corruptionInterval = 5 * time.Second
-	// handOverInterval is the minimum time between two handovers of a partition's leadership because of corruption. It
-	// limits the leader changes when every replica is corrupt.
+	// handOverInterval is the minimum time between two handovers of a partition's leadership because of corruption, if
+	// every replica is corrupt.
 	handOverInterval = 30 * time.Second
 )
 
@@ -109,6 +110,7 @@ func (m *Manager) watchCorrupt(ctx context.Context) {
 		}
 		before := known
 		known = map[*Partition]lastHandOver{}
+		var ids []kafka.TopicIDPartition
 		for _, p := range m.Partitions() {
 			if log, err := p.usableLog(); err != nil || log.Damage() == nil {
 				continue
@@ -118,14 +120,24 @@ func (m *Manager) watchCorrupt(ctx context.Context) {
 			if persists {
 				last = p.handOverCorrupt(ctx, last)
 			}
-			known[p] = last
+			known[p], ids = last, append(ids, p.id)
 		}
+		m.corruptLogs.Store(&ids)
 	}
 }
 
+// Corrupt returns the partitions whose logs had a corrupt or missing segment at the last periodic check. A partition is
+// listed one check before its leadership is handed over. The caller must not modify the result.
+func (m *Manager) Corrupt() []kafka.TopicIDPartition {
+	if ids := m.corruptLogs.Load(); ids != nil {
+		return *ids
+	}
+	return nil
+}
+
 // handOverCorrupt moves the leadership of a partition whose log is corrupt to another replica. It returns a record of
-// this handover, or last if it made none. It repeats a handover only after handOverInterval, and only if further reads
-// have failed or the next upload needs a corrupt segment.
+// this handover, or last if it made none. It repeats a handover only if further reads have failed or the next upload
+// needs a corrupt segment. Unless a follower can serve what this replica cannot, it also waits for handOverInterval.
 func (p *Partition) handOverCorrupt(ctx context.Context, last lastHandOver) lastHandOver {
 	m, now := p.manager, lastHandOver{at: time.Now(), failedReads: p.log.FailedReads() + p.failedReads.Load()}
 	spec, found := m.newest().PartitionByID(p.id)
@@ -133,16 +145,32 @@ func (p *Partition) handOverCorrupt(ctx context.Context, last lastHandOver) last
 		return last
 	}
 	needed := now.failedReads != last.failedReads || p.blocksUploads(spec.Tier)
-	if !last.at.IsZero() && (!needed || now.at.Sub(last.at) < handOverInterval) {
+	if !last.at.IsZero() && !needed {
 		return last
 	}
 	own := slices.Index(spec.Replicas, spec.Leader)
-	for _, next := range slices.Concat(spec.Replicas[own+1:], spec.Replicas[:own]) {
+	successors := slices.Concat(spec.Replicas[own+1:], spec.Replicas[:own])
+	if now.at.Sub(last.at) < handOverInterval {
+		successors = p.lessDamaged(successors)
+	}
+	for _, next := range successors {
 		if m.options.HandOver(ctx, p.id, spec.Epoch, []kafka.BrokerID{next}) == nil {
 			return now
 		}
 	}
 	return last
+}
+
+// lessDamaged returns those of the replicas that have reported no corruption to this leader. It returns none if the
+// bucket has the records of the leader's corrupt segments, because followers do not report such segments.
+func (p *Partition) lessDamaged(replicas []kafka.BrokerID) []kafka.BrokerID {
+	f := p.state.Load().followers
+	if f == nil || p.damage() == nil {
+		return nil
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return slices.DeleteFunc(replicas, func(id kafka.BrokerID) bool { return slices.Contains(f.corrupt, id) })
 }
 
 // blocksUploads reports whether uploads are enabled and the next segment to upload is damaged. tier may be nil.

@@ -110,6 +110,7 @@ type Manager struct {
 	traffic     quota.Traffic
 	remoteReads remoteReads
 	pause       pause
+	corruptLogs atomic.Pointer[[]kafka.TopicIDPartition] // written by watchCorrupt
 
 	// applying is a semaphore held while partitions are opened, changed or removed. It is not a mutex, because that
 	// work waits for the disk.

@@ -206,7 +206,7 @@ func (r *Registrar) balance(img *image.Image) []command.Command {
 		return nil
 	}
 	r.balanced = time.Now()
-	changes := controller.Balance(controller.WithLost(img, r.lost), r.sessions)
+	changes := controller.Balance(controller.WithLost(img, r.lost), r.sessions, r.statuses.Corrupt(r.now()))
 	if len(changes) == 0 {
 		return nil
 	}

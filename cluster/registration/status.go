@@ -4,6 +4,8 @@ import (
 	"context"
 	"encoding/binary"
 	"fmt"
+	"math"
+	"slices"
 
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/rpc"
@@ -34,6 +36,10 @@ func SendStatus(ctx context.Context, quorum Quorum, status *controller.Status) (
 // as Status.Unreachable. No registration has this epoch, so a controller without early failover ignores these entries.
 const silentEpoch = -1
 
+// corruptEpoch is a placeholder leader epoch that marks the entries of Status.Corrupt, which are encoded in the same
+// list as Status.Led. No partition has a later epoch, so a controller of 0.7 names no successor for these entries.
+const corruptEpoch = math.MaxInt32
+
 func encodeStatus(status *controller.Status) []byte {
 	dst := binary.AppendVarint([]byte{requestVersion}, int64(status.ID))
 	dst = append(binary.AppendVarint(dst, status.Epoch), byte(status.Sickness))
@@ -44,7 +50,11 @@ func encodeStatus(status *controller.Status) []byte {
 	for _, id := range status.Silent {
 		dst = binary.AppendVarint(binary.AppendVarint(dst, int64(id)), silentEpoch)
 	}
-	return appendLeaderships(dst, status.Led)
+	led := slices.Clip(status.Led)
+	for _, partition := range status.Corrupt {
+		led = append(led, controller.Leadership{Partition: partition, Leader: kafka.NoBroker, Epoch: corruptEpoch})
+	}
+	return appendLeaderships(dst, led)
 }
 
 func readStatus(c *command.Cursor) controller.Status {
@@ -57,7 +67,13 @@ func readStatus(c *command.Cursor) controller.Status {
 			status.Unreachable = append(status.Unreachable, peer)
 		}
 	}
-	status.Led = readLeaderships(c)
+	for _, led := range readLeaderships(c) {
+		if led.Epoch == corruptEpoch {
+			status.Corrupt = append(status.Corrupt, led.Partition)
+		} else {
+			status.Led = append(status.Led, led)
+		}
+	}
 	return status
 }
 

@@ -60,3 +60,17 @@ func TestSilentBrokersAreSentAsPeersWithoutARegistration(t *testing.T) {
 		t.Errorf("the encoding is not that of feature level 2 (-want +got):\n%s", diff)
 	}
 }
+
+func TestCorruptLogsAreSentAsLeadershipsWithoutASuccessor(t *testing.T) {
+	partition := kafka.TopicIDPartition{ID: kafka.TopicID{9}, Partition: 5}
+	led := []controller.Leadership{{Partition: partition, Leader: 3, Epoch: 4}}
+	status := controller.Status{ID: 3, Epoch: 78, Led: led, Corrupt: []kafka.TopicIDPartition{partition}}
+	encoded := encodeStatus(&status)
+	if diff := cmp.Diff(status, must(parseRequest(encoded, readStatus))); diff != "" {
+		t.Errorf("the status reads back differently (-want +got):\n%s", diff)
+	}
+	status.Led, status.Corrupt = append(led, controller.Leadership{Partition: partition, Leader: -1, Epoch: 1<<31 - 1}), nil
+	if diff := cmp.Diff(encodeStatus(&status), encoded); diff != "" {
+		t.Errorf("the encoding is not that of 0.7 (-want +got):\n%s", diff)
+	}
+}

@@ -113,7 +113,7 @@ func (p *play) step() {
 		changes := Placement{}.ElectPreferred(p.img, []kafka.TopicIDPartition{{ID: topic.ID}})
 		p.apply(command.ChangePartitions{Changes: changes})
 	case "balance":
-		p.apply(command.ChangePartitions{Changes: Balance(p.img, p.sessions)})
+		p.apply(command.ChangePartitions{Changes: Balance(p.img, p.sessions, nil)})
 	case "reassign":
 		p.apply(command.ChangePartitions{Changes: Reassign(p.img, p.sessions)})
 	case "move":

@@ -173,7 +173,7 @@ func TestALostBrokerDoesNotGetItsLeadershipBack(t *testing.T) {
 	img := withSickBrokers(nil, 3).WithChanged(kafka.TopicID{1}, map[int32]*image.Partition{
 		0: {Replicas: []kafka.BrokerID{1, 2}, Leader: 2, ISR: []kafka.BrokerID{1, 2}, MinISR: 2},
 	})
-	if present, lost := Balance(img, nil), Balance(WithLost(img, []kafka.BrokerID{1}), nil); len(present) != 1 || len(lost) != 0 {
+	if present, lost := Balance(img, nil, nil), Balance(WithLost(img, []kafka.BrokerID{1}), nil, nil); len(present) != 1 || len(lost) != 0 {
 		t.Errorf("the changes are %v, and %v if the preferred replica is lost", present, lost)
 	}
 }

@@ -27,6 +27,8 @@ type Status struct {
 	// Led lists the partitions that the broker believes it leads. It is filled only if the broker may have been replaced
 	// as their leader, for example because it is unhealthy or has stopped receiving metadata.
 	Led []Leadership
+	// Corrupt lists the partitions of which the broker has a corrupt or missing segment.
+	Corrupt []kafka.TopicIDPartition
 }
 
 // Peer identifies a broker registration by broker id and broker epoch.
@@ -136,6 +138,26 @@ type heardStatus struct {
 	at          int64
 	unreachable map[Peer]int64 // when each peer was first reported as unreachable
 	silent      []kafka.BrokerID
+	corrupt     []kafka.TopicIDPartition
+}
+
+// Replica identifies one broker's replica of a partition.
+type Replica struct {
+	Partition kafka.TopicIDPartition
+	Broker    kafka.BrokerID
+}
+
+// Corrupt returns the set of replicas that their brokers currently report as corrupt.
+func (s Statuses) Corrupt(now int64) map[Replica]bool {
+	corrupt := map[Replica]bool{}
+	for id, heard := range s {
+		if now < heard.at+statusLifetime {
+			for _, partition := range heard.corrupt {
+				corrupt[Replica{partition, id}] = true
+			}
+		}
+	}
+	return corrupt
 }
 
 // Take records a status. It returns the command that updates the broker's health, or nil if that is unchanged.
@@ -148,7 +170,7 @@ func (s Statuses) Take(img *image.Image, sessions *Sessions, now int64, status *
 	case status.Sickness > image.FullDisk:
 		return nil, fmt.Errorf("invalid broker health status %d: %w", status.Sickness, kafka.InvalidRequest)
 	}
-	heard := heardStatus{at: now, unreachable: map[Peer]int64{}, silent: status.Silent}
+	heard := heardStatus{at: now, unreachable: map[Peer]int64{}, silent: status.Silent, corrupt: status.Corrupt}
 	for _, peer := range status.Unreachable {
 		if since, reported := s.reported(status.ID, peer, now); reported {
 			heard.unreachable[peer] = since

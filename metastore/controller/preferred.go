@@ -25,14 +25,16 @@ func (Placement) ElectPreferred(img *image.Image, wanted []kafka.TopicIDPartitio
 	return changes
 }
 
-// Balance is ElectPreferred for all partitions, with at most maxBalanced changes.
-func Balance(img *image.Image, sessions *Sessions) []command.PartitionChange {
+// Balance is ElectPreferred for all partitions, with at most maxBalanced changes. It skips the corrupt replicas, which
+// would fail reads until they have handed the leadership over again.
+func Balance(img *image.Image, sessions *Sessions, corrupt map[Replica]bool) []command.PartitionChange {
 	s := &situation{Image: img, sessions: sessions, doubtful: kafka.NoBroker}
 	var changes []command.PartitionChange
 	for topic := range img.Topics() {
 		for i, p := range topic.Partitions {
-			if len(changes) < maxBalanced && s.canPrefer(p) {
-				changes = append(changes, s.prefer(kafka.TopicIDPartition{ID: topic.ID, Partition: int32(i)}, p))
+			tp := kafka.TopicIDPartition{ID: topic.ID, Partition: int32(i)}
+			if len(changes) < maxBalanced && s.canPrefer(p) && !corrupt[Replica{tp, p.Replicas[0]}] {
+				changes = append(changes, s.prefer(tp, p))
 			}
 		}
 	}

@@ -58,6 +58,8 @@ type Options struct {
 	ReportSilence bool
 	// Overdue returns the leaders whose fetch response to this broker has been overdue for at least the given time.
 	Overdue func(atLeast time.Duration) []kafka.BrokerID
+	// Corrupt returns the partitions whose logs on this broker have a corrupt or missing segment. It must not block.
+	Corrupt func() []kafka.TopicIDPartition
 	// Ping sends a request to a broker over a new connection.
 	Ping       func(ctx context.Context, broker kafka.BrokerID) error
 	SendStatus func(ctx context.Context, status *controller.Status) (controller.Verdict, error)

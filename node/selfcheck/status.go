@@ -28,13 +28,13 @@ func (r *reporter) report(ctx context.Context) {
 	img, found := r.options.Metadata.Latest(), r.findings()
 	status := controller.Status{ID: r.options.NodeID, Epoch: r.options.BrokerEpoch(), Unreachable: found.unreachable}
 	status.Sickness, _ = found.disk()
-	status.Silent = r.silentPeers(&found)
+	status.Silent, status.Corrupt = r.silentPeers(&found), r.options.Corrupt()
 	accuses := len(status.Unreachable) > 0 || len(status.Silent) > 0
 	if r.mayBeReplaced(img, &found) {
 		for id, epoch := range r.options.Replicas.Led() {
 			status.Led = append(status.Led, controller.Leadership{Partition: id, Leader: status.ID, Epoch: epoch})
 		}
-	} else if !r.accused && !accuses && !slices.ContainsFunc(img.Brokers, isUnreachable) {
+	} else if !r.accused && !accuses && len(status.Corrupt) == 0 && !slices.ContainsFunc(img.Brokers, isUnreachable) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
