@@ -77,7 +77,7 @@ type lineInput struct {
 	lines     *bufio.Scanner
 	separator []byte // nil: the whole line is the value
 	read      int64
-	note      func(text string) // warns of text that is not UTF-8; nil after that, and if the input may be binary
+	note      func(text string) // warns of text that seems misread; nil after that, and if the input may be binary
 }
 
 func newLineInput(in io.Reader, form TextForm, note func(text string)) *lineInput {
@@ -86,6 +86,9 @@ func newLineInput(in io.Reader, form TextForm, note func(text string)) *lineInpu
 	}
 	return &lineInput{lines: newLines(liveText(in), bufio.ScanLines), separator: form.Separator, note: note}
 }
+
+// utf32Mark is the byte order mark of little-endian UTF-32, which begins like that of UTF-16.
+const utf32Mark = "\xff\xfe\x00\x00"
 
 // liveText is textfile.NewReader for input that may arrive line by line. That reader would hold back a first line of
 // one letter, so it is left out if the input starts with ASCII.
@@ -96,8 +99,27 @@ func liveText(in io.Reader) io.Reader {
 		return bytes.NewReader(nil)
 	case err == nil && first[0] < utf8.RuneSelf:
 		return buffered
+	case err == nil && first[0] == utf32Mark[0]:
+		if mark, _ := buffered.Peek(len(utf32Mark)); string(mark) == utf32Mark {
+			refused, reason := io.Pipe()
+			reason.CloseWithError(errors.New("the input is UTF-32: convert it to UTF-8 with iconv"))
+			return refused
+		}
 	}
 	return textfile.NewReader(buffered)
+}
+
+// doubtAbout returns why the current line may not be the value that the user means, or "".
+func (l *lineInput) doubtAbout(line []byte) string {
+	switch {
+	case !textfile.Valid(line):
+		return "is not UTF-8: such text is sent unchanged; convert it with iconv"
+	case textfile.HasMark(line):
+		return "starts with a byte order mark, which is sent: pass concatenated files separately, each with --input"
+	case l.read == 1 && bytes.IndexByte(line, '\r') >= 0:
+		return `contains carriage returns, which are sent: if they end lines, use --delimiter '\r'`
+	}
+	return ""
 }
 
 func (l *lineInput) Next() (*kgo.Record, error) {
@@ -109,9 +131,11 @@ func (l *lineInput) Next() (*kgo.Record, error) {
 	// Copy the line, because the scanner reuses its buffer. The copy is never nil, so that an empty line does not become a
 	// null value.
 	line := append([]byte{}, l.lines.Bytes()...)
-	if l.note != nil && !textfile.Valid(line) {
-		l.note(fmt.Sprintf("line %d is not UTF-8: such text is sent unchanged; convert it with iconv", l.read))
-		l.note = nil
+	if l.note != nil {
+		if doubt := l.doubtAbout(line); doubt != "" {
+			l.note(fmt.Sprintf("line %d %s", l.read, doubt))
+			l.note = nil
+		}
 	}
 	if l.separator == nil {
 		record.Value = line

@@ -139,6 +139,7 @@ func TestStrangeInputIsToldOnce(t *testing.T) {
 		{"plain text", FormatText, "", "a\nb\n", ""},
 		{"Latin-1", FormatText, "", "a\ncaf\xe9\nno\xebl\n", "line 2 is not UTF-8"},
 		{"UTF-16 without a mark", FormatText, "", "a\x00\n\x00b\x00\n\x00", "line 1 is not UTF-8"},
+		{"lines of old Macintoshes", FormatText, "", "a\rb\r", `use --delimiter '\r'`},
 		{"any bytes with a delimiter", FormatText, ";", "a\r\n\xe9\x00;\xff;", ""},
 		{"a layout and lines of Windows", `%v\n`, "", "a\r\nb\r\n", "the first value ends with a carriage return"},
 		{"any bytes with a layout of sizes", `%V{byte}%v`, "", "\x01\r", ""},
@@ -183,6 +184,7 @@ func TestNothingIsMisreadInSilence(t *testing.T) {
 			`line 1: header key: \ud83d is an unpaired surrogate`},
 		{"whole characters in JSON", FormatJSON, "", `{"value":"\ud83d\ude00 \\udcff \u00e9\ufffd"}`,
 			"😀 \\udcff é\ufffd;EOF"},
+		{"joined files with marks", FormatText, "", "\ufeffa\r\n\ufeffb\r\n", "a;line 2 starts with a byte order mark"},
 		{"a layout and any bytes", `%v\x00`, `\n`, "\xff\xfe\x01\x02\r\x00", "\xff\xfe\x01\x02\r;EOF"},
 	} {
 		t.Run(test.name, func(t *testing.T) {

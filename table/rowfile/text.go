@@ -136,8 +136,8 @@ func (r *Reader) asUTF8(raw *bufio.Reader) io.Reader {
 }
 
 // checkUTF8 fails if a sample is not UTF-8, before any row is sent. Rejecting only its invalid rows would finish the
-// file, and leave them out of a second run with --encoding. The exception is one damaged line beside intact ones that
-// are not ASCII.
+// file, and leave them out of a second run with --encoding. Damaged UTF-8 passes, if its valid characters have at
+// least as many continuation bytes as there are invalid bytes.
 func checkUTF8(start sample) error {
 	text := start.text
 	if !start.whole { // the sample may end within a character
@@ -146,12 +146,10 @@ func checkUTF8(start sample) error {
 	if utf8.Valid(text) {
 		return nil
 	}
-	lines := slices.Collect(bytes.Lines(text))
-	at := slices.IndexFunc(lines, func(line []byte) bool { return !utf8.Valid(line) })
-	if others := bytes.Join(slices.Delete(lines, at, at+1), nil); utf8.Valid(others) &&
-		utf8.RuneCount(others) < len(others) {
+	if valid := bytes.ToValidUTF8(text, nil); len(valid)-utf8.RuneCount(valid) >= len(text)-len(valid) {
 		return nil
 	}
+	at := slices.IndexFunc(slices.Collect(bytes.Lines(text)), func(line []byte) bool { return !utf8.Valid(line) })
 	return fmt.Errorf("line %d: %w; --encoding utf-8 rejects such rows", at+1, errNotUTF8)
 }
 

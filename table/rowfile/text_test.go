@@ -288,3 +288,15 @@ func TestACutOffCSVRowStopsTheFileButAFooterDoesNot(t *testing.T) {
 		}
 	}
 }
+
+func TestOneDamagedRowOfAnArrayOnOneLineIsRejectedAlone(t *testing.T) {
+	rows, told := read(`[{"a":"Zoë"},{"a":"東京"},{"a":"Köln"},{"a":"`+"\xe9"+`"}]`, Options{})
+	if strings.Count(rows, "\n") != 3 {
+		t.Errorf("got %q, and was told: %s", rows, told)
+	}
+}
+
+// Some characters of GBK are also valid UTF-8: 毛 reads as ë.
+func TestAShortFileInGBKGivesNoRow(t *testing.T) {
+	textCase{content: encoded("gbk", "name,n\n毛,1\n北京,2\n"), told: "--encoding"}.run(t)
+}
