@@ -63,12 +63,14 @@ func (a *API) Routes() []call.Route {
 			Description: "Starts an [Erasure]. The body is a file with one key or `partition:offset` on each line. " +
 				"`format`: `text`, `hex`, `base64` or `offsets`. It also needs Delete on the topic. With `resume=true`, " +
 				"the body is a line with an earlier order's salt and then its file, which replaces a lost key list. " +
-				"The status is 409 if erasing the offsets would make an older value current in a compacted topic.",
+				"With `all_rows=true`, the topic's table loses every row at the offsets, also those of other records. " +
+				"The status is 409 if erasing the offsets would make an older value current in a compacted topic, " +
+				"or if it is unclear which rows they stand for.",
 		},
 		{
 			Pattern: "POST " + view.PathErasureDryRun + "/{topic}", Permission: call.AlterCluster,
 			Handler: withFile(orders, call.UntimedJSON(a.dryRun)), StreamsBody: true,
-			Description: "Takes the body and `format` of an erasure, reads the whole topic and returns an " +
+			Description: "Takes the body, `format` and `all_rows` of an erasure, reads the whole topic and returns an " +
 				"[ErasureEstimate]. It also needs Delete on the topic.",
 		},
 	}
@@ -107,9 +109,13 @@ func (a *API) read(r *http.Request, c *call.Caller, resume bool) (request erase.
 	if resume {
 		query.Del("resume")
 	}
+	if request.AllRows = format == keylist.Offsets && query.Get("all_rows") == "true"; request.AllRows {
+		query.Del("all_rows")
+	}
 	// Reject unknown parameters: ignoring one such as dry_run would start a real erasure.
 	if query.Del("format"); err != nil || len(query) > 0 {
-		return request, "", call.Reject(http.StatusBadRequest, "this route takes no parameter but format")
+		return request, "", call.Reject(http.StatusBadRequest, "this route takes no parameter but format, and "+
+			"all_rows=true with offsets")
 	}
 	var proof keylist.Proof
 	hash := func(decode func([][]byte) ([][]byte, error)) (err error) {
@@ -164,7 +170,7 @@ func (a *API) order(r *http.Request, c *call.Caller) (view.Erasure, error) {
 		return view.Erasure{}, err
 	}
 	status, err := start(r.Context(), request)
-	if errors.Is(err, erase.ErrOtherFile) || errors.Is(err, erase.ErrRevival) {
+	if errors.Is(err, erase.ErrOtherFile) || errors.Is(err, erase.ErrRevival) || errors.Is(err, erase.ErrAmbiguousRows) {
 		err = call.Reject(http.StatusConflict, "%w", err)
 	}
 	if err != nil {
@@ -172,7 +178,7 @@ func (a *API) order(r *http.Request, c *call.Caller) (view.Erasure, error) {
 	}
 	shown := show(status, c.SeesTopic)
 	shown.Salt = salt
-	shown.Notes = slices.Concat(notes(request), a.Eraser.Notes(a.Metadata.Image(), status.TopicID, status.ByOffset))
+	shown.Notes = slices.Concat(notes(request), a.Eraser.Notes(a.Metadata.Image(), status.TopicID, request))
 	c.Audit("erasure ordered", "topic", shown.Topic, "id", shown.ID, "entries", shown.Entries)
 	return shown, nil
 }

@@ -155,13 +155,15 @@ func TestTablesWithSeveralRowsAtAnOffsetAreNotedForAnErasureByOffset(t *testing.
 			testbed.ExpectEqual(t, body, status, 200)
 			return strings.Contains(body, note)
 		}
-		testbed.ExpectEqual(t, "noted at first", notes(view.PathErasureDryRun, "offsets"), false)
+		const allRows = "offsets&all_rows=true"
+		testbed.ExpectEqual(t, "noted at first", notes(view.PathErasureDryRun, allRows), false)
 		// --continue-after sets this property, and so does an export after the log has lost records.
 		lost := map[string]string{"firn.lost-end": "0:10"}
 		testbed.Try(iceberg.EvolveSchema(c.Ctx(), testbed.TableIn(c.Bucket, "web.t"), nil, lost)).OrFail(t)
 		c.Sleep(10 * time.Second)
 		testbed.ExpectEqual(t, "noted for keys", notes(view.PathErasureDryRun, "text"), false)
-		testbed.ExpectEqual(t, "noted in a dry run", notes(view.PathErasureDryRun, "offsets"), true)
-		testbed.ExpectEqual(t, "noted in an order", notes(view.PathErase, "offsets"), true)
+		testbed.ExpectEqual(t, "noted for one row", notes(view.PathErasureDryRun, "offsets"), false)
+		testbed.ExpectEqual(t, "noted in a dry run", notes(view.PathErasureDryRun, allRows), true)
+		testbed.ExpectEqual(t, "noted in an order", notes(view.PathErase, allRows), true)
 	})
 }

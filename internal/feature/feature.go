@@ -17,4 +17,6 @@ const (
 	ElectionCeilings = 12
 	// The state database has a key that a single node of an older release rejects.
 	LevelGuard = 12
+	// The key list of an erasure by offset has fingerprints of its records, which select among a table's rows.
+	ErasureFingerprints = 12
 )

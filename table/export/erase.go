@@ -32,6 +32,9 @@ type Erasure struct {
 	// Selects reports whether a record is to be erased. key is either the record's raw key or the decoded form that a
 	// table stores (see TableKeys). Selects is called concurrently.
 	Selects func(partition int32, offset int64, key []byte) bool
+	// IsOther reports whether a selected row belongs to another record than the one that was erased at its offset. It is
+	// called concurrently, only for offsets that the table may have used twice, and may be nil.
+	IsOther func(partition int32, offset, timestampMs int64, key []byte) bool
 }
 
 // erasing holds the state of one call of Export.Erase.
@@ -135,9 +138,11 @@ func (x *erasing) erases(partition int32, offset, timestampMs int64, key []byte)
 	if end, known := x.epochEnds[partition]; known && offset >= end.EndOffset && timestampMs >= x.OrderedMs {
 		return false
 	}
+	reused := offset < x.lost[partition].Offset
 	older := partition >= 0 && int(partition) < len(x.Ends) && offset < x.Ends[partition] ||
-		offset < x.lost[partition].Offset && timestampMs < x.OrderedMs
-	return older && x.Selects(partition, offset, key)
+		reused && timestampMs < x.OrderedMs
+	return older && x.Selects(partition, offset, key) &&
+		!(reused && x.IsOther != nil && x.IsOther(partition, offset, timestampMs, key))
 }
 
 // filter rewrites a data file without the erased rows, if it contains any. It returns their number and the replacement
@@ -227,9 +232,11 @@ func (x *erasing) findRows(ctx context.Context, table *iceberg.Table, file *iceb
 				return nil, err
 			}
 		}
-		erases := func(key []byte) bool {
-			return x.erases(int32(partition.Number), offset.Number, micros.Number/1000, key)
+		timestampMs := micros.Number / 1000
+		if micros.Null {
+			timestampMs = columns.NoTimestamp
 		}
+		erases := func(key []byte) bool { return x.erases(int32(partition.Number), offset.Number, timestampMs, key) }
 		if !offset.Null && (erases(key.Bytes) || other != nil && erases(other)) {
 			found.Add(row)
 		}

@@ -1,6 +1,7 @@
 package export
 
 import (
+	"fmt"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -139,6 +140,35 @@ func TestRecreatedTopicErasesTheEarlierRowsAndDeadLetters(t *testing.T) {
 				w.checkErased()
 			})
 		})
+	}
+}
+
+func TestRecreatedTopicKeepsTheEarlierRowAtAnErasedOffset(t *testing.T) {
+	for _, mode := range []string{ModeAppend, ModeUpsert} {
+		w := newKeyedWorld(t, 1)
+		w.request.Layout.Mode, w.request.Layout.Bytes = mode, "string"
+		times := map[string]int64{}
+		for _, topic := range []string{"old", "new"} {
+			if topic == "new" {
+				w.recreate(1)
+			}
+			for _, value := range []string{"v", "\xff"} { // a row and a dead letter
+				w.put(0, topic+fmt.Sprint(value[0]), value)
+				times[topic+fmt.Sprint(value[0])] = w.clock
+			}
+			w.export()
+		}
+		rows, err := w.erase(w.bucket, Erasure{
+			ID: "e", Ends: []int64{2}, OrderedMs: w.clock + 1, Selects: func(int32, int64, []byte) bool { return true },
+			IsOther: func(_ int32, _, timestampMs int64, key []byte) bool {
+				if timestampMs != times[string(key)] {
+					t.Errorf("%q has the timestamp %d, want %d", key, timestampMs, times[string(key)])
+				}
+				return key[0] == 'o'
+			},
+		})
+		must(t, err)
+		same(t, rows, int64(2))
 	}
 }
 

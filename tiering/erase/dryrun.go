@@ -31,7 +31,8 @@ type Estimate struct {
 }
 
 // Notes returns user-facing warnings about the effects of an erasure on a topic's consumers.
-func (r *Eraser) Notes(img *image.Image, id kafka.TopicID, byOffset bool) []string {
+func (r *Eraser) Notes(img *image.Image, id kafka.TopicID, request Request) []string {
+	byOffset := request.List.ByOffset()
 	notes := []string{"The topic will have holes in its offsets, like a compacted one. Old clients may stall at them."}
 	if r.isCompacted(img, id) && !byOffset {
 		notes = append(notes, "The topic is compacted. Consumers keep their copies until they read a tombstone: produce "+
@@ -39,9 +40,9 @@ func (r *Eraser) Notes(img *image.Image, id kafka.TopicID, byOffset bool) []stri
 	}
 	topic, _ := img.TopicInfoByID(id)
 	tables, table := settings.LocationsOf(topic.Configs), settings.ExportOf(topic.Configs).Table
-	if current, _ := tables.Current(table); byOffset && current.ReusesOffsets {
+	if byOffset && request.AllRows && reusesOffsets(img, id) {
 		notes = append(notes, "Table "+table+" also has rows of an earlier topic or of lost records, which can have the "+
-			"same offsets. All rows at the given offsets are removed: erase by key to keep the others.")
+			"same offsets. All rows at the given offsets are removed.")
 	}
 	for _, former := range tables.Former(table) {
 		notes = append(notes, "The erasure does not reach "+former+". Delete any rows there yourself.")
@@ -89,7 +90,7 @@ func (r *Eraser) DryRun(ctx context.Context, request Request) (Estimate, error) 
 	}
 	c := &count{Eraser: r, matched: make([]atomic.Bool, request.List.Len()), room: rewrite.NewRoom(shares)}
 	c.estimate = Estimate{
-		Entries: int64(request.List.Len()), Notes: r.Notes(img, topic.ID, request.List.ByOffset()),
+		Entries: int64(request.List.Len()), Notes: r.Notes(img, topic.ID, request),
 		Obstacles: r.obstacles(ctx, img, topic),
 	}
 	ctx = objectstore.WithFlow(ctx, dryRunFlow{})
@@ -112,13 +113,25 @@ func (r *Eraser) DryRun(ctx context.Context, request Request) (Estimate, error) 
 			c.estimate.Unmatched++
 		}
 	}
+	refusal, err := r.refusal(ctx, img, topic, request, ends)
+	c.estimate.Obstacles = slices.Concat(refusal, c.estimate.Obstacles)
+	return c.estimate, err
+}
+
+// refusal returns the reason, if any, for which Start would refuse a request.
+func (r *Eraser) refusal(ctx context.Context, img *image.Image, topic *image.Topic, request Request,
+	ends []image.ErasedPartition,
+) (_ []string, err error) {
 	if r.needsRevivalCheck(img, topic.ID, request.List) {
 		err = r.checkRevivals(ctx, topic.ID, request.List, ends)
 	}
-	if errors.Is(err, ErrRevival) || isDamage(err) {
-		c.estimate.Obstacles, err = slices.Insert(c.estimate.Obstacles, 0, err.Error()), nil
+	if err == nil && reusesOffsets(img, topic.ID) {
+		_, err = r.identify(ctx, img, topic, request)
 	}
-	return c.estimate, err
+	if errors.Is(err, ErrRevival) || errors.Is(err, ErrAmbiguousRows) || isDamage(err) {
+		return []string{err.Error()}, nil
+	}
+	return nil, err
 }
 
 // enterCounting waits until no other request reads a topic.

@@ -31,6 +31,10 @@ func (r *Eraser) Resume(ctx context.Context, request Request) (Status, error) {
 	e := img.Erasures[at]
 	if e.Stage < image.ErasureFinishing {
 		if _, err = keylist.Load(ctx, r.options.Bucket, e.KeyList); errors.Is(err, keylist.ErrLost) {
+			if !e.TableErased && request.needsFingerprints(topic) && reusesOffsets(img, topic.ID) {
+				return Status{}, fmt.Errorf("%w, and only the lost key list showed which rows are meant: restore that object, "+
+					"or %s", ErrAmbiguousRows, allRowsAdvice)
+			}
 			err = r.replaceList(ctx, e, request.List)
 		}
 	}

@@ -22,6 +22,8 @@ type Request struct {
 	Digest    string // the salted digest of the input file; see keylist.Proof
 	// Unreached describes copies of the records that the erasure may miss. The receipt lists them.
 	Unreached []string
+	// AllRows makes an erasure by offset remove every row that the topic's table has at those offsets.
+	AllRows bool
 }
 
 // orderTimeout limits the time to store an erasure.
@@ -38,7 +40,8 @@ func listKey(cluster kafka.UUID, orderedAt int64, id kafka.UUID) string {
 
 // Start begins an erasure of the listed records below the current high watermarks. It stores the erasure in the
 // metadata, and the cluster carries it out in the background. An erasure by offset in a compacted topic first reads its
-// partitions, and fails with ErrRevival if it would make an older value current.
+// partitions, and fails with ErrRevival if it would make an older value current. In a topic with a table, it first
+// reads the listed records, and may fail with ErrAmbiguousRows.
 func (r *Eraser) Start(ctx context.Context, request Request) (Status, error) {
 	finding, stop := context.WithTimeout(ctx, orderTimeout)
 	defer stop()
@@ -46,6 +49,9 @@ func (r *Eraser) Start(ctx context.Context, request Request) (Status, error) {
 	var checked []image.ErasedPartition
 	if err == nil && r.needsRevivalCheck(img, topic.ID, request.List) {
 		checked, err = r.checkOffsets(ctx, topic.ID, request.List)
+	}
+	if err == nil {
+		request.List, err = r.identify(ctx, img, topic, request)
 	}
 	if err != nil {
 		return Status{}, err

@@ -26,7 +26,7 @@ var errNoMatch = errors.New("no record matches the file: check the topic, and th
 type flags struct {
 	keys, encoding, offsets string
 	salt                    string // the value of --resume: the salt that an erasure printed when it was started
-	dryRun, wait            bool
+	dryRun, wait, allRows   bool
 	server                  *cli.HTTPFlag
 }
 
@@ -48,6 +48,8 @@ func Command() *cobra.Command {
 	set.Func("keys", "`FILE` with one key on each line; - is standard input", once(&f.keys))
 	set.StringVar(&f.encoding, "key-encoding", "text", "`ENCODING` of the keys in the file: text, hex or base64")
 	set.Func("offsets", "`FILE` with one PARTITION:OFFSET on each line; - is standard input", once(&f.offsets))
+	set.BoolVar(&f.allRows, "all-rows", false,
+		"with --offsets, also remove the table's rows of an earlier topic or of lost records at those offsets")
 	set.BoolVar(&f.dryRun, "dry-run", false, "count the records and check the bucket's permissions, but erase nothing")
 	set.BoolVar(&f.wait, "wait", false, "wait until the erasure is done, and print its receipt")
 	set.StringVar(&f.salt, "resume", "", "continue the erasure that printed this `SALT`, if its key list is lost")
@@ -73,6 +75,8 @@ func (f *flags) input() (string, keylist.Format, error) {
 	switch format := keylist.Format(f.encoding); {
 	case (f.keys == "") == (f.offsets == ""):
 		return "", "", errors.New("use either --keys FILE or --offsets FILE")
+	case f.allRows && f.offsets == "":
+		return "", "", errors.New("--all-rows requires --offsets")
 	case f.dryRun && f.wait:
 		return "", "", errors.New("--dry-run starts nothing to wait for: omit --wait")
 	case !slices.Contains([]keylist.Format{keylist.Text, keylist.Hex, keylist.Base64}, format):
@@ -122,6 +126,9 @@ func (f *flags) send(cmd *cobra.Command, path, topic string, response any) error
 		return err
 	}
 	path += "/" + url.PathEscape(topic) + "?format=" + string(format)
+	if f.allRows {
+		path += "&all_rows=true"
+	}
 	if resume {
 		path, file = path+"&resume=true", append([]byte(f.salt+"\n"), file...)
 	}

@@ -29,7 +29,7 @@ type List struct {
 	byOffset bool
 	salt     [saltBytes]byte
 	entries  []entry // sorted and distinct
-	aliases  []entry // hashes of the keys as an exported table stores them; sorted and distinct
+	aliases  []entry // hashes of the keys as an exported table stores them, or fingerprints; sorted and distinct
 	starts   []int32 // for each prefix high>>shift, the index of the first entry with that prefix or a higher one
 	shift    int     // chosen so that each prefix has about one entry
 	// Number of text keys that start or end with a space, quote, separator or invisible character; not serialized.
@@ -87,5 +87,5 @@ func (l *List) MayMatch(partition int32, from, to int64) bool {
 // Read.
 func (l *List) HasAlias(key []byte) bool {
 	_, found := slices.BinarySearchFunc(l.aliases, l.hash(key), compare)
-	return found && key != nil
+	return found && key != nil && !l.byOffset
 }

@@ -48,6 +48,12 @@ func (r *run) erase(ctx context.Context, request export.Request, order *tables.E
 			_, found := list.Find(partition, offset, key)
 			return found || r.job.Table.DecodesKeys() && list.HasAlias(key)
 		},
+		IsOther: func(partition int32, offset, timestampMs int64, key []byte) bool {
+			if r.job.Table.DecodesKeys() { // a fingerprint has the raw key
+				key = nil
+			}
+			return list.IsOther(partition, offset, timestampMs, key)
+		},
 	})
 	// A 404 does not prove that there are no rows: it may come from a proxy, or from a catalog that hides the table.
 	if err == nil && r.destination.Loaded() == nil {
