@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"runtime/debug"
 	"slices"
 	"time"
 
@@ -145,7 +146,7 @@ func (h *Handlers) serveForwarded(ctx context.Context, request []byte) (*wire.Re
 	if handle == nil {
 		return nil, fmt.Errorf("API %d cannot be forwarded to the controller: %w", req.Key, kafka.InvalidRequest)
 	}
-	return complete(ctx, handle(ctx, req))
+	return h.complete(ctx, req, handle)
 }
 
 // forwarded decodes a request forwarded by another broker. If this node has no authorizer, the forwarding broker's
@@ -162,8 +163,17 @@ func (h *Handlers) forwarded(ctx context.Context, request []byte) (*wire.Request
 	return req, nil
 }
 
-// complete waits for a reply's response.
-func complete(ctx context.Context, reply wire.Reply) (*wire.Response, error) {
+// complete serves a request that does not come from a client's connection, and waits for its response. As on a
+// connection, a handler's panic fails only that request.
+func (h *Handlers) complete(ctx context.Context, req *wire.Request, handle route) (_ *wire.Response, err error) {
+	defer func() {
+		if cause := recover(); cause != nil {
+			h.options.Logger.Error("request handler panicked", "api_key", req.Key, "api_version", req.Version,
+				"panic", fmt.Sprint(cause), "stack", string(debug.Stack()))
+			err = fmt.Errorf("a handler panicked: %v: %w", cause, kafka.UnknownServerError)
+		}
+	}()
+	reply := handle(ctx, req)
 	if reply.Wait != nil {
 		select {
 		case <-reply.Wait:

@@ -15,6 +15,7 @@ import (
 	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/settings"
+	"github.com/firnlog/firn/internal/wirestring"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 )
@@ -288,6 +289,11 @@ func resolveOp(one *kmsg.IncrementalAlterConfigsRequestResourceConfig,
 			return op, fmt.Errorf("cannot change setting %q without a value: %w", one.Name, kafka.InvalidRequest)
 		}
 		value := changedList(current(one.Name), *one.Value, one.Op == kmsg.IncrementalAlterConfigOpAppend)
+		// SUBTRACT is exempt, so that it can shorten a stored list that exceeds the limit.
+		if one.Op == kmsg.IncrementalAlterConfigOpAppend && len(value) > wirestring.MaxBytes {
+			return op, fmt.Errorf("setting %q would have %d bytes, but a value can have at most %d: %w",
+				one.Name, len(value), wirestring.MaxBytes, kafka.InvalidConfig)
+		}
 		op.Value = &value
 		return op, nil
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/firnlog/firn/internal/heavy"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/rpc"
+	"github.com/firnlog/firn/internal/wirestring"
 )
 
 // ConsoleClientID is the client id of requests from the JSON API, which quotas can match.
@@ -32,7 +33,7 @@ func NewOnBehalf(handlers *Handlers, brokers rpc.Brokers) *OnBehalf {
 		if err != nil {
 			return nil, err
 		}
-		return serveWhole(ctx, req, o.dispatch)
+		return handlers.serveWhole(ctx, req, o.dispatch)
 	})
 	return o
 }
@@ -43,8 +44,11 @@ func (o *OnBehalf) Send(ctx context.Context, who audit.Who, broker kafka.BrokerI
 	kmsg.Response, error,
 ) {
 	req := &wire.Request{
-		Key: request.Key(), Version: request.GetVersion(), ClientID: ConsoleClientID, Body: request.AppendTo(nil),
+		Key: request.Key(), Version: request.GetVersion(), ClientID: ConsoleClientID, Body: request.AppendTo([]byte{}),
 		Conn: &wire.Conn{Context: ctx, Remote: &net.TCPAddr{IP: who.Address.AsSlice()}}, ReceivedAt: time.Now(),
+	}
+	if req.Body == nil {
+		return nil, wirestring.ErrTooLong
 	}
 	req.Conn.SetPrincipal(who.Principal)
 	var (
@@ -52,7 +56,7 @@ func (o *OnBehalf) Send(ctx context.Context, who audit.Who, broker kafka.BrokerI
 		err   error
 	)
 	if options := &o.handlers.options; broker == options.BrokerID {
-		frame, err = serveWhole(ctx, req, o.dispatch)
+		frame, err = o.handlers.serveWhole(ctx, req, o.dispatch)
 	} else {
 		asks := o.brokers.Call
 		if req.Key == wire.KeyProduce { // a retry could store the records twice
@@ -79,7 +83,7 @@ func (o *OnBehalf) Send(ctx context.Context, who audit.Who, broker kafka.BrokerI
 }
 
 // serveWhole serves a request and returns the complete response frame.
-func serveWhole(ctx context.Context, req *wire.Request, dispatch route) ([]byte, error) {
+func (h *Handlers) serveWhole(ctx context.Context, req *wire.Request, dispatch route) ([]byte, error) {
 	if known, ok := wire.LookupAPI(req.Key); !ok || !known.Serves(req.Version) {
 		return nil, fmt.Errorf("version %d of API %d: %w", req.Version, req.Key, kafka.UnsupportedVersion)
 	}
@@ -87,7 +91,7 @@ func serveWhole(ctx context.Context, req *wire.Request, dispatch route) ([]byte,
 		req.Conn.Remote = &net.TCPAddr{}
 	}
 	req.Conn.Local = &net.TCPAddr{}
-	response, err := complete(ctx, dispatch(ctx, req))
+	response, err := h.complete(ctx, req, dispatch)
 	if err != nil {
 		return nil, err
 	}

@@ -86,7 +86,8 @@ func TestAResponseIsCopiedInStepsIntoTheCallersMemory(t *testing.T) {
 	}
 	ctx := heavy.WithScratch(t.Context(), &heavy.Scratch{})
 	req := &wire.Request{Key: wire.KeyFetch, Version: 13, Conn: &wire.Conn{}}
-	first, second := must(serveWhole(ctx, req, history)), must(serveWhole(ctx, req, history))
+	h := &Handlers{}
+	first, second := must(h.serveWhole(ctx, req, history)), must(h.serveWhole(ctx, req, history))
 	if !bytes.Equal(second, records) || &first[0] != &second[0] || turns == 0 {
 		t.Errorf("same bytes: %t, same memory: %t, turns: %d", bytes.Equal(second, records), &first[0] == &second[0], turns)
 	}

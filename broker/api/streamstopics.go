@@ -46,7 +46,7 @@ func (h *Handlers) createStreamsTopics(client *wire.Conn, clientID string, topic
 		Conn: &wire.Conn{Context: ctx, Listener: client.Listener, Remote: client.Remote}, ReceivedAt: time.Now(),
 	}
 	req.Conn.SetPrincipal(client.Principal())
-	frame, err := serveWhole(ctx, req, h.routes[req.Key])
+	frame, err := h.serveWhole(ctx, req, h.routes[req.Key])
 	if err != nil {
 		return err
 	}

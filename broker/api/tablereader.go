@@ -53,5 +53,5 @@ func (r *TableReader) Send(ctx context.Context, broker kafka.BrokerID, request [
 		Conn: &wire.Conn{Context: ctx, Listener: r.listener, Remote: &net.TCPAddr{}},
 	}
 	req.Conn.Rights.Store((*connAuthorization)(nil)) // disables ACL checks; see caller.unchecked
-	return serveWhole(ctx, req, r.handlers.routes[key])
+	return r.handlers.serveWhole(ctx, req, r.handlers.routes[key])
 }

@@ -5,12 +5,22 @@ import (
 
 	"github.com/firnlog/firn/internal/epochs"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/wirestring"
 )
 
 // Record is one record of a journal.
 type Record struct {
 	Key   []byte
 	Value []byte // nil for a tombstone, which deletes the key
+
+	tooLong bool // Value is nil because it could not be encoded
+}
+
+// NewRecord returns a record whose value is a message of kmsg. If one of its strings is too long to encode,
+// Shard.Append rejects the record, which would otherwise be a tombstone.
+func NewRecord(key []byte, value wirestring.Message) Record {
+	encoded := value.AppendTo(nil)
+	return Record{Key: key, Value: encoded, tooLong: encoded == nil}
 }
 
 // Producer identifies the transactional producer of a batch.

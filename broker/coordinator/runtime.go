@@ -11,6 +11,7 @@ import (
 
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/retry"
+	"github.com/firnlog/firn/internal/wirestring"
 )
 
 // Options configure a Runtime.
@@ -218,7 +219,12 @@ func (r *Runtime) PartitionOf(id string) (int32, bool) {
 // Find returns the shard that coordinates a group or a transactional id. It fails with NOT_COORDINATOR if another
 // broker is the coordinator, the internal topic does not exist yet, or the shard has failed; with
 // COORDINATOR_LOAD_IN_PROGRESS while the shard loads; and with COORDINATOR_NOT_AVAILABLE during shutdown.
+//
+// It rejects an id that is too long for a record's key. The key would lack the id, and as a prefix match all ids.
 func (r *Runtime) Find(id string) (*Shard, error) {
+	if len(id) > wirestring.MaxBytes {
+		return nil, wirestring.ErrTooLong
+	}
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	if r.draining {

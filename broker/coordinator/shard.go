@@ -9,6 +9,7 @@ import (
 
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/retry"
+	"github.com/firnlog/firn/internal/wirestring"
 )
 
 // Shard is this broker's replica of one journal, with its view. On the leader it lasts for one leader epoch, and also
@@ -195,6 +196,9 @@ func (s *Shard) StagedEntries(key []byte) (entries []Entry, _ error) {
 func (s *Shard) Append(producer *Producer, records ...Record) (end int64, err error) {
 	if err := s.err(); err != nil {
 		return 0, err
+	}
+	if slices.ContainsFunc(records, func(r Record) bool { return r.tooLong }) {
+		return 0, wirestring.ErrTooLong
 	}
 	if limit := s.runtime.options.MaxStagedBytes; producer != nil && limit > 0 && s.view.staged.size() > limit {
 		return 0, fmt.Errorf("open transactions hold too many offsets: %w", kafka.CoordinatorNotAvailable)

@@ -11,6 +11,7 @@ import (
 	"github.com/firnlog/firn/broker/group/machine"
 	"github.com/firnlog/firn/broker/group/records"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/wirestring"
 )
 
 // The versions of the offset commit record's value. expiringOffsetVersion has an expiry timestamp, and is written only
@@ -100,7 +101,7 @@ func (t turn) judge(request *kmsg.OffsetCommitRequest, check machine.PartitionCh
 			if cutAt > 0 {
 				value.CommitTimestamp = max(value.CommitTimestamp, cutAt+1)
 			}
-			list = append(list, coordinator.Record{Key: key.Encode(), Value: value.AppendTo(nil)})
+			list = append(list, coordinator.NewRecord(key.Encode(), value))
 		}
 	}
 	return list, response, nil
@@ -113,7 +114,7 @@ func offsetValue(topic kafka.TopicID, partition *kmsg.OffsetCommitRequestTopicPa
 	value.Version, value.TopicID = offsetVersion, topic
 	value.Offset, value.LeaderEpoch = partition.Offset, max(partition.LeaderEpoch, -1)
 	if partition.Metadata != nil {
-		value.Metadata = *partition.Metadata
+		value.Metadata = wirestring.Truncate(*partition.Metadata) // a link's source or a checkpoint may hold more
 	}
 	value.CommitTimestamp = now.UnixMilli()
 	if retentionMs != -1 {

@@ -9,6 +9,7 @@ import (
 	"github.com/firnlog/firn/broker/group/machine"
 	"github.com/firnlog/firn/broker/group/records"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/wirestring"
 )
 
 // Fetch reads a group's committed offsets; nil topics mean all. The response is an OffsetFetchResponse with that one
@@ -203,6 +204,7 @@ func parseOffset(key records.Key, entry coordinator.Entry) (*kmsg.OffsetCommitVa
 	if err := value.ReadFrom(entry.Value); err != nil {
 		return nil, fmt.Errorf("read the offset of group %q in %s-%d: %w", key.Group, key.Topic, key.Partition, err)
 	}
+	value.Metadata = wirestring.Truncate(value.Metadata) // so that an undo or a link can store the offset again
 	return &value, nil
 }
 

@@ -93,7 +93,7 @@ func (c Copy) StoreCuts(ctx context.Context) error {
 				p.cutOffset(c.group, value) {
 				value = c.coordinator.clamp(key, value)
 				value.CommitTimestamp = max(c.coordinator.options.Now().UnixMilli(), p.PromotedAt+1)
-				list = append(list, coordinator.Record{Key: key.Encode(), Value: value.AppendTo(nil)})
+				list = append(list, coordinator.NewRecord(key.Encode(), value))
 			}
 			return nil
 		})

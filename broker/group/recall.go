@@ -49,5 +49,5 @@ func offsetRecord(committed *Committed, now time.Time) coordinator.Record {
 	if committed.ExpiresAt != 0 {
 		value.Version, value.ExpireTimestamp = expiringOffsetVersion, committed.ExpiresAt
 	}
-	return coordinator.Record{Key: keyOf(committed).Encode(), Value: value.AppendTo(nil)}
+	return coordinator.NewRecord(keyOf(committed).Encode(), value)
 }

@@ -146,7 +146,7 @@ func (r *registry) storeCaps(s *slot) error {
 		case appended || staged[string(encoded)]:
 			skipped = errChanged
 		default:
-			list = append(list, coordinator.Record{Key: key.Encode(), Value: r.coordinator.clamp(key, value).AppendTo(nil)})
+			list = append(list, coordinator.NewRecord(key.Encode(), r.coordinator.clamp(key, value)))
 		}
 		return nil
 	})

@@ -38,7 +38,8 @@ func decodeKey(data []byte) (transactionalID string, known bool, err error) {
 	return key.TransactionalID, true, nil
 }
 
-// encodeValue encodes a __transaction_state record value, as Kafka 4.4 does at transaction.version 2.
+// encodeValue encodes a __transaction_state record value, as Kafka 4.4 does at transaction.version 2. Its only strings
+// are the names of topics that existed, so encoding cannot fail.
 func encodeValue(t Transaction) []byte {
 	value := kmsg.NewTxnMetadataValue()
 	value.Version = valueVersion

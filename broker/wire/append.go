@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/wirestring"
 )
 
 // appender appends protocol primitives to a response. If flexible is set, it uses the compact length encoding of
@@ -41,7 +42,9 @@ func (a *appender) bytesLength(length int64) {
 	a.int32(int32(length))
 }
 
+// string appends a string, truncated if it is too long for the protocol.
 func (a *appender) string(s string) {
+	s = wirestring.Truncate(s)
 	if a.flexible {
 		a.uvarint(uint32(len(s) + 1))
 	} else {

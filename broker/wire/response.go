@@ -8,6 +8,7 @@ import (
 
 	"github.com/firnlog/firn/internal/heavy"
 	"github.com/firnlog/firn/internal/vfs"
+	"github.com/firnlog/firn/internal/wirestring"
 )
 
 // Chunk is a piece of a response: either bytes in memory, or a region of a file. At most one of Bytes and Region is
@@ -117,15 +118,14 @@ const (
 
 // EncodeResponse encodes a kmsg response with its header. The header is version 1, with an empty list of tagged fields,
 // if the body is flexible. ApiVersions always uses header version 0, because a client must be able to read it before it
-// knows which versions the broker supports.
+// knows which versions the broker supports. Strings that are too long for the protocol are truncated.
 func EncodeResponse(version int16, correlationID int32, body kmsg.Response) *Response {
 	body.SetVersion(version)
 	frame := make([]byte, responseHeaderSize, 256)
 	if body.IsFlexible() && body.Key() != KeyApiVersions {
 		frame = append(frame, 0)
 	}
-	frame = body.AppendTo(frame)
-	r := finishFrame(frame, correlationID)
+	r := finishFrame(wirestring.AppendTruncated(frame, body), correlationID)
 	r.countErrors(body)
 	if throttling, ok := body.(kmsg.ThrottleResponse); ok {
 		r.throttleMs, _ = throttling.Throttle()

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn/internal/limit"
+	"github.com/firnlog/firn/internal/wirestring"
 )
 
 const (
@@ -223,11 +224,15 @@ func (c *connection) write(ctx context.Context, formatter *kmsg.RequestFormatter
 		return nil, ctx.Err()
 	}
 	defer func() { <-c.turn }()
+	frame := formatter.AppendRequest(nil, request, c.sent) // only the holder of the turn changes c.sent
+	if frame == nil {
+		c.places.Leave()
+		return nil, wirestring.ErrTooLong
+	}
 	call, err := c.enqueue()
 	if err != nil {
 		return nil, err
 	}
-	frame := formatter.AppendRequest(nil, request, call.correlation)
 	err = c.socket.SetWriteDeadline(time.Now().Add(writeTimeout))
 	if err == nil {
 		_, err = c.socket.Write(frame)

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/wirestring"
 )
 
 // Line is a dedicated connection to a broker, for requests that may wait long or have large responses. Only one
@@ -115,6 +116,9 @@ func (l *Line) nudge() error {
 
 func (l *Line) write(request kmsg.Request) error {
 	l.out = l.client.formatter.AppendRequest(l.out[:0], request, l.sent)
+	if l.out == nil {
+		return wirestring.ErrTooLong
+	}
 	l.sent++
 	_, err := l.socket.Write(l.out)
 	return err

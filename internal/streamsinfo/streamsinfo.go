@@ -7,6 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/firnlog/firn/internal/wirestring"
 )
 
 // statusTag is the tag of firn's StreamsGroupDescribe field for a group's statuses. A request includes the empty field
@@ -34,7 +36,7 @@ func WantsStatus(request *kmsg.StreamsGroupDescribeRequest) (wants bool) {
 func SetStatus(group *kmsg.StreamsGroupDescribeResponseGroup, all []Status) {
 	var value []byte
 	for _, one := range all {
-		value = kbin.AppendCompactString(kbin.AppendInt8(value, one.StatusCode), one.StatusDetail)
+		value = kbin.AppendCompactString(kbin.AppendInt8(value, one.StatusCode), wirestring.Truncate(one.StatusDetail))
 	}
 	group.UnknownTags.Set(statusTag, value)
 }

@@ -70,5 +70,5 @@ func (g *Group) Record() coordinator.Record {
 	if g.state != Stable && g.protocol != nil {
 		value.Leader = nil
 	}
-	return coordinator.Record{Key: g.key(), Value: value.AppendTo(nil)}
+	return coordinator.NewRecord(g.key(), &value)
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/firnlog/firn/broker/group/machine"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/wirestring"
 )
 
 // The JoinGroup versions that introduced these features.
@@ -107,7 +108,7 @@ func (g *Group) supports(protocolType string, protocols []kmsg.JoinGroupRequestP
 func (g *Group) joinNew(now time.Time, j Join, step *machine.Step) *kmsg.JoinGroupResponse {
 	request := j.Request
 	if request.InstanceID != nil {
-		newID := *request.InstanceID + "-" + j.NewID
+		newID := j.memberID(*request.InstanceID)
 		if m, found := g.static[*request.InstanceID]; found {
 			g.replaceStatic(now, j, m, newID, step)
 		} else {
@@ -115,7 +116,7 @@ func (g *Group) joinNew(now time.Time, j Join, step *machine.Step) *kmsg.JoinGro
 		}
 		return nil
 	}
-	newID := j.Client.ID + "-" + j.NewID
+	newID := j.memberID(j.Client.ID)
 	if request.Version < memberIDRequiredVersion {
 		g.admit(now, j, newID, step)
 		return nil
@@ -123,6 +124,12 @@ func (g *Group) joinNew(now time.Time, j Join, step *machine.Step) *kmsg.JoinGro
 	g.pending[newID] = now.Add(milliseconds(request.SessionTimeoutMillis))
 	g.arm(g.pending[newID])
 	return joinError(kafka.MemberIDRequired, newID)
+}
+
+// memberID returns a new member's id. It truncates the prefix if the id would be too long for the protocol.
+func (j *Join) memberID(prefix string) string {
+	suffix := "-" + j.NewID
+	return wirestring.TruncateTo(prefix, wirestring.MaxBytes-len(suffix)) + suffix
 }
 
 // admit adds a new member and starts a rebalance.

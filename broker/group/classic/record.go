@@ -62,7 +62,7 @@ func (g *Group) write(step *machine.Step, assignments map[string][]byte,
 ) {
 	invariant.Check(len(step.Records) == 0, "group %s writes two records in one step", g.id)
 	value := g.record(assignments)
-	step.Records = []coordinator.Record{{Key: g.key(), Value: value.AppendTo(nil)}}
+	step.Records = []coordinator.Record{coordinator.NewRecord(g.key(), &value)}
 	step.Durable = durable
 }
 

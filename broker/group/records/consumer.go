@@ -95,14 +95,14 @@ func (v *ConsumerMetadataValue) Parse(encoded []byte) error {
 
 // Append appends the encoded value.
 func (v *ConsumerMemberValue) Append(dst []byte) []byte {
-	dst = kbin.AppendCompactNullableString(appendVersion(dst), v.InstanceID)
-	dst = kbin.AppendCompactNullableString(dst, v.RackID)
-	dst = kbin.AppendCompactString(dst, v.ClientID)
-	dst = kbin.AppendCompactString(dst, v.ClientHost)
+	dst = appendNullableString(appendVersion(dst), v.InstanceID)
+	dst = appendNullableString(dst, v.RackID)
+	dst = appendString(dst, v.ClientID)
+	dst = appendString(dst, v.ClientHost)
 	dst = appendStrings(dst, v.Topics)
-	dst = kbin.AppendCompactNullableString(dst, v.Regex)
+	dst = appendNullableString(dst, v.Regex)
 	dst = kbin.AppendInt32(dst, v.RebalanceTimeoutMs)
-	dst = kbin.AppendCompactNullableString(dst, v.ServerAssignor)
+	dst = appendNullableString(dst, v.ServerAssignor)
 	if v.Classic == nil {
 		return appendTags(dst, nil)
 	}
@@ -131,7 +131,7 @@ func (m *ClassicMember) append(dst []byte) []byte {
 	dst = kbin.AppendInt32(dst, m.SessionTimeoutMs)
 	dst = kbin.AppendCompactArrayLen(dst, len(m.Protocols))
 	for _, protocol := range m.Protocols {
-		dst = kbin.AppendCompactString(dst, protocol.Name)
+		dst = appendString(dst, protocol.Name)
 		dst = appendTags(kbin.AppendCompactBytes(dst, protocol.Metadata), nil)
 	}
 	return appendTags(dst, nil)
@@ -248,10 +248,22 @@ func tags(b *kbin.Reader, tag0 func(tag *kbin.Reader)) {
 	}
 }
 
+// appendString appends a compact string of any length. kbin would omit a long one, and so corrupt the record.
+func appendString(dst []byte, text string) []byte {
+	return append(kbin.AppendUvarint(dst, uint32(len(text))+1), text...)
+}
+
+func appendNullableString(dst []byte, text *string) []byte {
+	if text == nil {
+		return kbin.AppendUvarint(dst, 0)
+	}
+	return appendString(dst, *text)
+}
+
 func appendStrings(dst []byte, list []string) []byte {
 	dst = kbin.AppendCompactArrayLen(dst, len(list))
 	for _, one := range list {
-		dst = kbin.AppendCompactString(dst, one)
+		dst = appendString(dst, one)
 	}
 	return dst
 }

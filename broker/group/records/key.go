@@ -36,7 +36,8 @@ type Key struct {
 	Regex     string        // set for ConsumerRegularExpression
 }
 
-// Append appends the encoded key.
+// Append appends the encoded key. Its strings must not exceed wirestring.MaxBytes, which holds for those of a request
+// and for the group ids that coordinator.Runtime.Find accepts.
 func (k Key) Append(dst []byte) []byte {
 	dst = kbin.AppendString(kbin.AppendInt16(dst, int16(k.Kind)), k.Group)
 	switch k.Kind {

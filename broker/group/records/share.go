@@ -55,8 +55,8 @@ func (v *ShareMetadataValue) Parse(encoded []byte) error {
 
 // Append appends the encoded value.
 func (v *ShareMemberValue) Append(dst []byte) []byte {
-	dst = kbin.AppendCompactNullableString(appendVersion(dst), v.RackID)
-	dst = kbin.AppendCompactString(kbin.AppendCompactString(dst, v.ClientID), v.ClientHost)
+	dst = appendNullableString(appendVersion(dst), v.RackID)
+	dst = appendString(appendString(dst, v.ClientID), v.ClientHost)
 	return appendTags(appendStrings(dst, v.Topics), nil)
 }
 

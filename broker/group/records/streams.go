@@ -56,7 +56,7 @@ func (v *StreamsMetadataValue) Append(dst []byte) []byte {
 		add(tagAssignmentConfigs, appendKeyValues(nil, v.AssignmentConfigs))
 	}
 	if v.ShutdownRequestedBy != "" {
-		add(tagShutdown, kbin.AppendCompactString(nil, v.ShutdownRequestedBy))
+		add(tagShutdown, appendString(nil, v.ShutdownRequestedBy))
 	}
 	return dst
 }
@@ -101,15 +101,15 @@ type StreamsMemberValue struct {
 
 // Append appends the encoded value.
 func (v *StreamsMemberValue) Append(dst []byte) []byte {
-	dst = kbin.AppendCompactNullableString(appendVersion(dst), v.InstanceID)
-	dst = kbin.AppendCompactNullableString(dst, v.RackID)
-	dst = kbin.AppendCompactString(kbin.AppendCompactString(dst, v.ClientID), v.ClientHost)
+	dst = appendNullableString(appendVersion(dst), v.InstanceID)
+	dst = appendNullableString(dst, v.RackID)
+	dst = appendString(appendString(dst, v.ClientID), v.ClientHost)
 	dst = kbin.AppendInt32(kbin.AppendInt32(dst, v.RebalanceTimeoutMs), v.TopologyEpoch)
-	dst = kbin.AppendCompactString(dst, v.ProcessID)
+	dst = appendString(dst, v.ProcessID)
 	if v.Endpoint == nil {
 		dst = kbin.AppendInt8(dst, -1)
 	} else {
-		dst = kbin.AppendCompactString(kbin.AppendInt8(dst, 1), v.Endpoint.Host)
+		dst = appendString(kbin.AppendInt8(dst, 1), v.Endpoint.Host)
 		dst = appendTags(kbin.AppendUint16(dst, v.Endpoint.Port), nil)
 	}
 	return appendTags(appendKeyValues(dst, v.ClientTags), nil)
@@ -150,7 +150,7 @@ func (t *Tasks) append(dst []byte) []byte {
 			if len(one.Epochs) > 0 {
 				epochs = appendInts(nil, one.Epochs)
 			}
-			return appendTags(appendInts(kbin.AppendCompactString(dst, one.Subtopology), one.Partitions), epochs)
+			return appendTags(appendInts(appendString(dst, one.Subtopology), one.Partitions), epochs)
 		})
 	}
 	return dst
@@ -237,7 +237,7 @@ func (v *StreamsTopologyValue) Parse(encoded []byte) error {
 }
 
 func appendSubtopology(dst []byte, s Subtopology) []byte {
-	dst = kbin.AppendCompactString(dst, s.SubtopologyID)
+	dst = appendString(dst, s.SubtopologyID)
 	dst = appendStrings(appendStrings(dst, s.SourceTopics), s.SourceTopicRegex)
 	dst = appendList(dst, s.StateChangelogTopics, appendTopicInfo)
 	dst = appendStrings(dst, s.RepartitionSinkTopics)
@@ -266,7 +266,7 @@ func parseSubtopology(b *kbin.Reader) Subtopology {
 }
 
 func appendTopicInfo(dst []byte, t kmsg.TopicInfo) []byte {
-	dst = kbin.AppendInt32(kbin.AppendCompactString(dst, t.Topic), t.NumPartitions)
+	dst = kbin.AppendInt32(appendString(dst, t.Topic), t.NumPartitions)
 	return appendTags(appendKeyValues(kbin.AppendInt16(dst, t.ReplicationFactor), t.Configs), nil)
 }
 
@@ -280,7 +280,7 @@ func parseTopicInfos(b *kbin.Reader) []kmsg.TopicInfo {
 
 func appendKeyValues(dst []byte, list []KeyValue) []byte {
 	return appendList(dst, list, func(dst []byte, one KeyValue) []byte {
-		return appendTags(kbin.AppendCompactString(kbin.AppendCompactString(dst, one.Key), one.Value), nil)
+		return appendTags(appendString(appendString(dst, one.Key), one.Value), nil)
 	})
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/wirestring"
 )
 
 const (
@@ -114,6 +115,9 @@ func (l *Line) exchange(request kmsg.Request, timeout time.Duration) (kmsg.Respo
 	}
 	l.sent++
 	l.out = l.client.formatter.AppendRequest(l.out[:0], request, l.sent)
+	if l.out == nil {
+		return nil, wirestring.ErrTooLong
+	}
 	if _, err := l.stream.Write(l.out); err != nil {
 		return nil, err
 	}

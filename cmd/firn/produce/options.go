@@ -94,7 +94,6 @@ func (s *SendingFlags) Options() ([]kgo.Opt, error) {
 	case s.BufferBytes < records.MinBatchBytes:
 		return nil, fmt.Errorf("--buffer-memory must be at least %d", records.MinBatchBytes)
 	}
-	// kgo.RecordDeliveryTimeout is not set, because it counts from a record's timestamp, which here may be years ago.
 	options := []kgo.Opt{kgo.RecordRetries(recordRetries), kgo.MaxBufferedBytes(int(s.BufferBytes)),
 		kgo.ProducerLinger(s.Linger)}
 	acks, ok := map[string]kgo.Acks{

@@ -17,6 +17,7 @@ import (
 	"github.com/firnlog/firn/cluster/tables"
 	"github.com/firnlog/firn/internal/duplex"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/wirestring"
 )
 
 // relayHost is the placeholder host name of every broker in the worker's Kafka client. The port carries the broker id,
@@ -125,7 +126,7 @@ func withRelayHosts(frame []byte, metadata *kmsg.MetadataResponse) ([]byte, erro
 	for i := range metadata.Brokers {
 		metadata.Brokers[i].Host, metadata.Brokers[i].Port = relayHost, metadata.Brokers[i].NodeID
 	}
-	frame = metadata.AppendTo(slices.Clone(frame[:headerBytes]))
+	frame = wirestring.AppendTruncated(slices.Clone(frame[:headerBytes]), metadata)
 	binary.BigEndian.PutUint32(frame, uint32(len(frame)-4))
 	return frame, nil
 }
