@@ -17,7 +17,7 @@ type Problem int
 const (
 	Unreadable    Problem = iota // a record is invalid, or has an unknown type
 	OutOfSequence                // firn applies a record that Redpanda ignores
-	Overwritten                  // a record replaces an existing version with a different id or schema
+	Overwritten                  // a record replaces a version, or one that it refers to, with a different id or schema
 	Unparsable                   // a schema is invalid, has an unknown type, or refers to a missing schema
 	DuplicateID                  // an id has different schemas in one context
 	SharedID                     // contexts use one id for different schemas that may occur in the same topic
@@ -27,30 +27,23 @@ const (
 
 // Audit finds the Problems in the _schemas topic of another registry.
 type Audit struct {
-	state    *State
-	found    map[Problem][]string
-	replaced map[key][]*Version
+	state *State
+	found map[Problem][]string
 }
 
 // NewAudit returns an Audit to which no records have been applied.
-func NewAudit() *Audit { return &Audit{NewState(), map[Problem][]string{}, map[key][]*Version{}} }
+func NewAudit() *Audit { return &Audit{NewState(), map[Problem][]string{}} }
 
 // Apply checks the next record. offset is its offset in the source cluster.
 func (a *Audit) Apply(offset int64, record Record) {
 	s := a.state
-	k, _, _ := decodeKey(record.Key)
 	skipped, order := s.stats.Skipped, s.sequence
-	before, _ := s.Version(k.Subject, k.Version, true)
 	s.ApplyAt(offset, record)
-	switch after, _ := s.Version(k.Subject, k.Version, true); {
+	switch {
 	case s.stats.Skipped > skipped:
 		a.add(Unreadable, fmt.Sprint("offset ", offset))
 	case s.sequence != order && !s.sequence.aligned:
 		a.add(OutOfSequence, fmt.Sprint("offset ", offset))
-	case after == nil:
-		delete(a.replaced, k)
-	case before != nil && before != after:
-		a.replaced[k] = append(a.replaced[k], before)
 	}
 }
 
@@ -84,7 +77,8 @@ func (a *Audit) Finish(ctx context.Context) (map[Problem][]string, error) {
 }
 
 func (a *Audit) problemsOfID(v *Version) []Problem {
-	if _, err := a.state.Resolve(Lookup{ID: v.ID, Subject: v.context}); err != nil {
+	differs := func(other *Version) bool { return !a.state.sameMeaning(v, other) }
+	if slices.ContainsFunc(inContext(a.state.byID[v.ID], v.context), differs) {
 		return []Problem{DuplicateID}
 	}
 	if _, err := a.state.Parse(&v.Schema); err != nil {
@@ -96,7 +90,7 @@ func (a *Audit) problemsOfID(v *Version) []Problem {
 func (a *Audit) problemsOfVersion(v *Version) (problems []Problem) {
 	s := a.state
 	differs := func(old *Version) bool { return old.ID != v.ID || !s.sameMeaning(old, v) }
-	if slices.ContainsFunc(a.replaced[v.key()], differs) {
+	if slices.ContainsFunc(s.overwritten.byKey[v.key()], differs) || s.importsChanged(v) {
 		problems = append(problems, Overwritten)
 	}
 	// A subject that is not named after a topic can be used in any topic, unless it serves as another schema's reference.

@@ -40,8 +40,7 @@ func (s *State) Resolve(l Lookup) (Match, error) {
 	if l.GUID != "" {
 		all = s.ByGUID(l.GUID)
 	}
-	slices.SortStableFunc(all, func(a, b *Version) int { return cmp.Compare(a.context, b.context) })
-	best, final := s.narrow(l, all)
+	best, final := s.narrow(l, sortedByContext(all))
 	if len(best) == 0 {
 		return Match{}, nil
 	}
@@ -58,7 +57,7 @@ func (s *State) Resolve(l Lookup) (Match, error) {
 		return Match{}, Errorf(AmbiguousID, "The topic has no subject, and the id %s may stand for a deleted schema of "+
 			"another context: append /contexts/NAME to the registry's URL, or register the topic's schema.", l)
 	}
-	if err := s.checkPurges(l, first, all); err != nil {
+	if err := cmp.Or(s.checkPurges(l, first, all), s.checkOverwrites(l, best, all)); err != nil {
 		return Match{}, err
 	}
 	return Match{slices.DeleteFunc(inContext(all, first.context), differs), final, s.provisional(l, first)}, nil
@@ -131,6 +130,12 @@ func preferContexts(all []*Version, contexts []string) []*Version {
 		return all
 	}
 	return within
+}
+
+// sortedByContext sorts versions in place, and returns them.
+func sortedByContext(versions []*Version) []*Version {
+	slices.SortStableFunc(versions, func(a, b *Version) int { return cmp.Compare(a.context, b.context) })
+	return versions
 }
 
 func filter(versions []*Version, keep func(*Version) bool) (kept []*Version) {

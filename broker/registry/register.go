@@ -147,10 +147,11 @@ func (s *State) identify(change Change, c *candidate, own []*Version, lastID int
 	return &Version{Schema: c.Schema, Subject: change.Subject, ID: int32(id), guid: guid}, err
 }
 
-// hasOtherSchema reports whether id also stands for a schema other than c in the default context. Records written by
-// another registry can cause that.
+// hasOtherSchema reports whether id also stands for a schema other than c in the default context, or did so before a
+// version was overwritten. Records written by another registry can cause that.
 func (s *State) hasOtherSchema(id int32, c *candidate) bool {
-	return slices.ContainsFunc(s.ByID(id), func(v *Version) bool { return !s.sameDefinition(v, c) })
+	all := append(s.ByID(id), inContext(lookUp(s, s.overwritten.byID, id), "")...)
+	return slices.ContainsFunc(all, func(v *Version) bool { return !s.sameDefinition(v, c) || s.importsChanged(v) })
 }
 
 // guidOf returns the GUID for a new id. An import keeps the requested GUID, which existing record headers contain. The

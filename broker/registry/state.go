@@ -32,6 +32,8 @@ type State struct {
 	sequence  sequence
 	stats     Stats
 	bytes     int64 // estimated memory of the versions, configurations and modes
+
+	overwritten overwrites
 }
 
 // Stats holds the registry's counts for health checks and metrics. They include soft-deleted subjects and versions.
@@ -63,6 +65,7 @@ func NewState() *State {
 		referrers: index[key]{}, configs: map[string]Config{}, modes: map[string]string{}, spellings: map[key][]string{},
 		largeParses: make(chan struct{}, maxLargeParses), contexts: map[string]int{}, drafts: map[*Draft]bool{},
 		reached: map[idRange]int32{}, purged: map[string]purges{},
+		overwritten: overwrites{index[key]{}, index[int32]{}, map[key][]overwrite{}},
 	}
 }
 
@@ -179,6 +182,7 @@ func (s *State) put(v *Version) {
 	}
 	versions := s.subjects[v.Subject]
 	if i, found := search(versions, v.Number); found {
+		s.noteOverwrite(versions[i], v)
 		s.unindex(versions[i])
 		versions[i] = v
 	} else {
@@ -209,6 +213,7 @@ func (s *State) remove(subject string, number int32) {
 		return
 	}
 	s.notePurge(subject, versions[i].ID)
+	s.forgetOverwrites(versions[i].key())
 	s.unindex(versions[i])
 	if s.subjects[subject] = slices.Delete(versions, i, i+1); len(versions) == 1 {
 		delete(s.subjects, subject)

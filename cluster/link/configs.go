@@ -2,7 +2,9 @@ package link
 
 import (
 	"maps"
+	"math"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -20,7 +22,8 @@ const (
 // CopiedConfigs returns the topic overrides to copy from the source. These are the source's overrides, plus those of
 // its defaults that differ from ours and affect which records a topic accepts and keeps. Settings that are specific to
 // the source cluster, or fixed by keep, are left out. rejected lists, as NAME=VALUE, the settings that firn does not
-// accept. If the source's settings are unknown (from is nil), retention is unlimited.
+// accept. If the source's settings are unknown (from is nil), retention is unlimited. A copy of _schemas gets a
+// compaction lag that keeps all its records.
 func CopiedConfigs(topic string, from map[string]source.Config, keep bool, broker settings.BrokerLookup) (
 	copied map[string]string, rejected []string,
 ) {
@@ -46,6 +49,11 @@ func CopiedConfigs(topic string, from map[string]source.Config, keep bool, broke
 		default:
 			copied[name] = config.Value
 		}
+	}
+	if topic == settings.RegistryTopic {
+		// Only the earlier record shows that the source has overwritten a version, so compaction must never remove it.
+		never := strconv.FormatInt(math.MaxInt64, 10)
+		copied["min.compaction.lag.ms"], copied["max.compaction.lag.ms"] = never, never
 	}
 	return copied, rejected
 }

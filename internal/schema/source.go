@@ -19,7 +19,7 @@ var (
 	ErrForbidden = errors.New("the registry denies access")
 	// ErrAmbiguous means that a record's schema id matches several different schemas in firn's registry.
 	ErrAmbiguous = errors.New("the registry has different schemas with this id; if they are in different contexts, " +
-		"append /contexts/NAME to its URL")
+		"append /contexts/NAME to its URL; if a version was overwritten, delete it permanently and import the right one")
 	// ErrLogin means that the credentials are missing or wrong. It is returned together with ErrUnavailable.
 	ErrLogin = errors.New("authentication failed")
 )

@@ -34,8 +34,9 @@ func schemaFindings() map[registry.Problem]kind {
 			"invalid or of an unknown type", "Inspect them with `firn consume _schemas`. If clients need them, " + keepRegistry},
 		registry.OutOfSequence: {Error, "schema-records", "These records of _schemas have a seq that is not their " +
 			"offset. Redpanda ignores them, but firn does not", "Compare their subjects in both registries."},
-		registry.Overwritten: {Error, "schema-ids", "These versions were overwritten with another id or schema, and " +
-			"firn serves only the last", "If records use the earlier one, " + keepRegistry},
+		registry.Overwritten: {Error, "schema-ids", "These versions or their references were overwritten with another " +
+			"id or schema. firn does not serve an id that has stood for two schemas",
+			"Delete them permanently at the source and import the schemas that apply, or " + keepRegistry},
 		registry.Unparsable: {Error, "schema-invalid", "firn cannot parse these schemas or find their references. It " +
 			"serves their text, but neither looks them up nor decodes their records",
 			"Delete them permanently at the source, or " + keepRegistry},
