@@ -141,8 +141,9 @@ type Partition struct {
 	Rebuilt     string // a note for the operator, set if Salvage rebuilt the manifest
 	// LaterStart is the log start offset in a newer checkpoint, at which the manifest must be cut. See WithRecordsOf.
 	LaterStart int64
-	// StartsAtGap is true if Salvage has raised Start above the log start offset, because earlier segments are missing.
-	StartsAtGap bool
+	// GapStart is the last known log start offset of a rebuilt manifest. Salvage raises Start above it if the earlier
+	// segments are missing.
+	GapStart int64
 }
 
 // Watermark is the last reported high watermark of a tiered partition. Checkpoints record it from version 6 on,

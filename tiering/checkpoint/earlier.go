@@ -120,7 +120,7 @@ func (t *Topic) takeRecords(older *Topic) {
 		if older != nil && i < len(older.Partitions) {
 			then = &older.Partitions[i]
 		}
-		cutByRebuild := p.StartsAtGap && p.Start > then.Start
+		cutByRebuild := p.Rebuilt != "" && p.Start > max(p.GapStart, then.Start)
 		if p.Start > then.End {
 			// While tiered storage is being disabled, a restore does not list the segments of an empty manifest.
 			if then = p.beforeUploads(); !settings.IsTiered(t.Configs) {

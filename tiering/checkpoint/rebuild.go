@@ -273,7 +273,7 @@ func (s *salvage) rebuildManifest(ctx context.Context, p *Partition, origins []k
 		entry := tail.Entry().WithOrigin(slices.Index(origins, key.ClusterID))
 		p.Start, p.Items, p.Bytes = max(p.Start, run[0].key.BaseOffset), append(p.Items, entry), p.Bytes+entry.ObjectBytes
 	}
-	p.Segments, p.StartsAtGap = int64(len(p.Items)), p.Start > start
+	p.Segments, p.GapStart = int64(len(p.Items)), start
 	p.Rebuilt = "its manifest was lost with a checkpoint shard and is rebuilt from the segments in the bucket, so " +
 		"records that were recently deleted or compacted may be back"
 	unused := 0

@@ -208,6 +208,7 @@ func (p *planner) applyPoint(topic *Topic, listed *checkpoint.Topic, link *image
 			reason = b.applyEntry(topic, e, listed.Partitions[i].LeaderEpoch)
 			if e.Problem == "" {
 				p.noteWatermark(partition, e.End)
+				partition.skipped.Start = max(partition.skipped.Start, e.Start)
 				partition.showFrom(e.Start, b.Point.Index > root.Index, undo.MaxMs)
 			}
 		}

@@ -38,7 +38,8 @@ func appendUnrestored(ranges []Range, remoteEnd, ceiling int64, report checkpoin
 // Unrestored returns the offsets that are known to be lost. Records above the last checkpointed high watermark may be
 // lost too.
 func (p *Partition) Unrestored() []Range {
-	return append(appendUnrestored(nil, p.recordsEnd(), p.PendingCeiling, p.Watermark), p.Replaced...)
+	ranges := unionFrom(0, []Range{p.skipped})
+	return append(appendUnrestored(ranges, p.recordsEnd(), p.PendingCeiling, p.Watermark), p.Replaced...)
 }
 
 // SetCeilings sets the offset at which new records start in tiered partitions, so that they do not reuse the offsets of

@@ -47,6 +47,7 @@ type search struct {
 	notAfter  int64                  // Options.At in Unix milliseconds
 	newest    *checkpoint.Checkpoint // the newest readable checkpoint
 	newestKey string
+	repeated  []kafka.UUID // finished erasures whose records a rebuilt manifest may have
 	// The fields below are set by listPoints.
 	points   *backup.Points
 	latest   *backup.Point // the newest readable restore point, or nil

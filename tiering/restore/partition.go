@@ -117,6 +117,7 @@ func (p *planner) addPartition(ctx context.Context, topic *Topic, index int32, f
 	}
 	if from.Rebuilt != "" {
 		to.Damaged, to.Incomplete = append(to.Damaged, from.Rebuilt), true
+		to.skipped = Range{from.GapStart, max(from.Start, from.LaterStart)}
 	}
 	last := forward.Last
 	if last != nil && last.EndOffset <= from.LaterStart { // it has only deleted records

@@ -158,6 +158,7 @@ type Partition struct {
 	// compactionUnknown is true if an object that may have a higher CompactedEnd is unreadable.
 	compactionUnknown bool
 
+	skipped  Range // offsets below Start that a rebuilt manifest lacks, and that are not known to be deleted
 	defects  []defect
 	archived error                 // from reading an archived object while planning, or nil
 	ancestor *checkpoint.Partition // state in an earlier cluster's checkpoint, or nil; see LastReport
@@ -227,7 +228,12 @@ func (p *Plan) foundDefects() bool {
 }
 
 func (s *search) makePlan(ctx context.Context) (_ *Plan, err error) {
-	if s.newest, err = readCheckpoint(ctx, s.Bucket, s.Cluster, s.Salvage); err != nil {
+	if s.Salvage {
+		err = s.salvage(ctx)
+	} else {
+		s.newest, err = checkpoint.Read(ctx, s.Bucket, s.Cluster)
+	}
+	if err != nil {
 		return nil, err
 	}
 	p, err := s.choose(ctx)
@@ -240,6 +246,7 @@ func (s *search) makePlan(ctx context.Context) (_ *Plan, err error) {
 	if err := p.complete(ctx, p.read, s); err != nil {
 		return nil, err
 	}
+	p.plan.repeatErasures(s.repeated)
 	return p.plan, nil
 }
 
@@ -338,13 +345,4 @@ func (p *planner) complete(ctx context.Context, read *checkpoint.Checkpoint, s *
 	}
 	p.finish()
 	return nil
-}
-
-func readCheckpoint(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID, salvage bool) (
-	*checkpoint.Checkpoint, error,
-) {
-	if salvage {
-		return checkpoint.Salvage(ctx, bucket, cluster)
-	}
-	return checkpoint.Read(ctx, bucket, cluster)
 }

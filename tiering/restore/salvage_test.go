@@ -99,3 +99,29 @@ func TestSalvageReportsRecordsBelowAGapWhenGoingBack(t *testing.T) {
 		})
 	}
 }
+
+func TestSalvageListsTheOffsetsOfMissingOldestSegments(t *testing.T) {
+	for _, start := range []int64{0, 4, 10} {
+		c := newCluster(t)
+		topic := c.topic("t", 20, true)
+		topic.Partitions[0].Tier.Start = start
+		first, key := c.upload(topic, 0, 0, 10, nil)
+		c.commit(topic, 0, first)
+		c.checkpoint()
+		second, _ := c.upload(topic, 0, 10, 20, nil)
+		c.commit(topic, 0, second)
+		c.checkpoint()
+		c.loseShards(func(s *checkpoint.Shard) bool {
+			return slices.ContainsFunc(s.Partitions, func(p checkpoint.ShardPartition) bool { return p.End > 0 })
+		})
+		must(t, c.bucket.Delete(t.Context(), key))
+		var want []restore.Range
+		if start < 10 {
+			want = []restore.Range{{Start: start, End: 10}}
+		}
+		plan := c.plan(restore.Options{Salvage: true})
+		if offsets, _ := plan.Loss(plan); offsets != 10-start || !slices.Equal(plan.LostRanges(&plan.Topics[0], 0), want) {
+			t.Errorf("log start offset %d: lost %d offsets, %v", start, offsets, plan.LostRanges(&plan.Topics[0], 0))
+		}
+	}
+}
