@@ -335,7 +335,6 @@ func (c *recovery) take(known int16) error {
 			"with a newer release", c.level, buildinfo.Release, known)
 	}
 	c.report.Warnings, c.report.Damaged = append(c.report.Warnings, c.found.Warnings...), c.found.Damaged
-	c.warnOfForgottenProducers()
 	if c.found.Newer {
 		c.report.CheckpointAt = timeText(c.found.Checkpoint.WrittenAt)
 		if names := keepPaused(&c.found.Plan); len(names) > 0 {
@@ -356,19 +355,6 @@ func (c *recovery) take(known int16) error {
 		}
 	}
 	return c.skipUnknownSchemaIDs()
-}
-
-func (c *recovery) warnOfForgottenProducers() {
-	var names []string
-	for i := range c.found.Topics {
-		if topic := &c.found.Topics[i]; topic.MayForgetProducers() {
-			names = append(names, topic.Name)
-		}
-	}
-	if slices.Sort(names); len(names) > 0 {
-		c.report.warn("Producers with ids from Kafka or from a cluster that 0.1 created may be forgotten, and their retries "+
-			"stored twice. Before the node starts, stop the old producers of: %s.", strings.Join(names, ", "))
-	}
 }
 
 // propose applies a command to the recovered metadata. As a special case, StartErasure overwrites an existing erasure.

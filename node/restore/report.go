@@ -140,8 +140,8 @@ type RestoredTopic struct {
 	Partitions []RestoredPartition `json:"partitions"`
 	// TieredAgain is true if tiered storage was being disabled for the topic, and the restore enables it again.
 	TieredAgain bool `json:"tiered_again,omitempty"`
-	// MayForgetProducers is true if the state of producers whose ids another cluster may also use (see
-	// plan.WithoutSharedIDs) may be lost, so that their retries may be stored twice.
+	// MayForgetProducers is true if the topic is added to an existing node, and loses the state of producers whose ids
+	// that node's producers may also have. Their retries may be stored twice.
 	MayForgetProducers bool `json:"may_forget_producers,omitempty"`
 }
 

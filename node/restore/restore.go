@@ -180,6 +180,9 @@ func (r *restoration) makePlan(ctx context.Context) error {
 			return err
 		}
 	}
+	if r.addsTopics() {
+		r.plan.AddToCluster()
+	}
 	return r.checkConsent(ctx, options)
 }
 

@@ -33,11 +33,6 @@ func (r *restoration) restoreTopic(ctx context.Context, b *base.Base, topic *pla
 	if err != nil {
 		return err
 	}
-	if r.existing {
-		for i := range topic.Partitions {
-			topic.Partitions[i].Producers = plan.WithoutSharedIDs(topic.Partitions[i].Producers)
-		}
-	}
 	directories := b.ServingDirectories()
 	config := b.LogConfig(b.Meta.Image(), &image.Topic{Name: topic.Name, Configs: topic.Configs})
 	for first := done; first < len(topic.Partitions); first += maxRestored {

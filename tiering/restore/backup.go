@@ -289,7 +289,7 @@ func (p *Partition) followRemoval(e *backup.Entry) {
 	}
 	if e.RemovedBelow == e.End && len(p.Damaged) == 0 {
 		p.Removed, p.Items, p.Segments, p.Bytes, p.Found = p.Items, nil, 0, 0, 0
-		p.Epochs, p.EndEpoch, p.Producers, p.SharedProducerIDs, p.Lost = nil, kafka.NoLeaderEpoch, nil, false, nil
+		p.Epochs, p.EndEpoch, p.Producers, p.Lost = nil, kafka.NoLeaderEpoch, nil, nil
 	}
 	if len(p.Items) == 0 {
 		p.Start, p.End = e.End, e.End

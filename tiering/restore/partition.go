@@ -141,7 +141,7 @@ func (p *planner) addPartition(ctx context.Context, topic *Topic, index int32, f
 	if last != nil {
 		to.Epochs, to.CompactedEnd = last.LeaderEpochs, max(last.CompactedEnd, forward.CompactedEnd)
 		if last.EndOffset == to.End {
-			to.Producers, to.SharedProducerIDs = producersOf(last, from.LeaderEpoch), hasSharedIDs(last.ProducerSnapshot)
+			to.Producers = producersOf(last, from.LeaderEpoch)
 		}
 	}
 	to.deriveEpochs(last)

@@ -132,9 +132,6 @@ type Partition struct {
 	Unchecked     string         // why the check of its objects failed, or ""
 	// Incomplete is true if there are unreadable records between Start and End, or if all or part of the manifest is lost.
 	Incomplete bool
-	// SharedProducerIDs is true if the newest segment's producer state contains ids that another cluster may also use. See
-	// WithoutSharedIDs.
-	SharedProducerIDs bool
 	// CompleteUntil is the time, in ms since 1970, before which no record is lost. It is 0 if there is no such time.
 	CompleteUntil int64
 	Undo          image.Undo // hidden records; deadlines are stored as time remaining
@@ -157,6 +154,7 @@ type Partition struct {
 	CompactedEnd int64
 	// compactionUnknown is true if an object that may have a higher CompactedEnd is unreadable.
 	compactionUnknown bool
+	forgetsProducers  bool // see Plan.AddToCluster
 
 	skipped  Range // offsets below Start that a rebuilt manifest lacks, and that are not known to be deleted
 	defects  []defect

@@ -11,21 +11,39 @@ import (
 	"github.com/firnlog/firn/tiering/segment"
 )
 
-// producersOf returns the producer snapshot in a segment's tail. If epoch, the partition's leader epoch, is
-// epochs.Margin or more ahead of the segment's, a restore or recovery has happened since the upload, and the topic may
-// have moved to another cluster. The snapshot is then filtered by WithoutSharedIDs. This also works for rewritten
-// segments, which keep their epoch.
-func producersOf(tail *segment.Tail, epoch kafka.LeaderEpoch) []byte {
-	if !epochs.SkipsMargin(tail.LeaderEpoch, epoch) {
-		return tail.ProducerSnapshot
+// movedMargin is what AddToCluster adds to a leader epoch. It takes a thousand restores to skip as many epochs
+// otherwise.
+const movedMargin = 1000 * epochs.Margin
+
+// AddToCluster adapts the plan to a cluster that has producers of its own. A partition forgets the producers whose ids
+// that cluster may also use. Its leader epoch skips movedMargin, so that producersOf forgets them too.
+func (p *Plan) AddToCluster() {
+	for i := range p.Topics {
+		for j := range p.Topics[i].Partitions {
+			partition := &p.Topics[i].Partitions[j]
+			partition.forgetsProducers = hasSharedIDs(partition.Producers)
+			if partition.forgetsProducers || len(partition.Damaged) > 0 { // an unreadable segment may be put back
+				partition.Producers = withoutSharedIDs(partition.Producers)
+				partition.LeaderEpoch += movedMargin
+			}
+		}
 	}
-	return WithoutSharedIDs(tail.ProducerSnapshot)
 }
 
-// WithoutSharedIDs removes the producers with ids in range 0 (see image.ProducerIDRange) from a snapshot. Another
+// producersOf returns the producer snapshot in a segment's tail. If epoch, the partition's leader epoch, is movedMargin
+// or more ahead of the segment's, the topic has been added to another cluster since the upload, and the snapshot is
+// filtered by withoutSharedIDs. This also works for rewritten segments, which keep their epoch.
+func producersOf(tail *segment.Tail, epoch kafka.LeaderEpoch) []byte {
+	if epoch-tail.LeaderEpoch < movedMargin {
+		return tail.ProducerSnapshot
+	}
+	return withoutSharedIDs(tail.ProducerSnapshot)
+}
+
+// withoutSharedIDs removes the producers with ids in range 0 (see image.ProducerIDRange) from a snapshot. Another
 // cluster may have given the same ids to its own producers, whose first batches would be dropped as duplicates. A
 // producer with an open transaction stays, so that the transaction can end, but loses its sequence number.
-func WithoutSharedIDs(snapshot []byte) []byte {
+func withoutSharedIDs(snapshot []byte) []byte {
 	entries, err := storage.ParseProducerSnapshot(snapshot)
 	if err != nil { // the snapshot is absent or invalid
 		return snapshot
@@ -48,8 +66,8 @@ func hasSharedIDs(snapshot []byte) bool {
 	return err == nil && slices.ContainsFunc(entries, isSharedID)
 }
 
-// MayForgetProducers reports whether the restored topic, or a new replica of it, may drop some producers' state, and so
-// fail to detect their retries as duplicates.
+// MayForgetProducers reports whether AddToCluster has dropped the state of some producers, whose retries are then not
+// detected as duplicates.
 func (t *Topic) MayForgetProducers() bool {
-	return slices.ContainsFunc(t.Partitions, func(p Partition) bool { return p.SharedProducerIDs })
+	return slices.ContainsFunc(t.Partitions, func(p Partition) bool { return p.forgetsProducers })
 }

@@ -12,31 +12,50 @@ import (
 	"github.com/firnlog/firn/tiering/segment"
 )
 
-// The topic was restored, and has no later segment. A new replica and a second restore both read the old one.
-func TestSharedProducerIDsFromBeforeARestoreRecognizeNoRetry(t *testing.T) {
-	entries := []storage.SnapshotEntry{
+func uploadedProducers() []storage.SnapshotEntry {
+	return []storage.SnapshotEntry{
 		{ProducerID: 0, LastSequence: 3, LastOffset: 3, TxnFirstOffset: -1},
 		{ProducerID: 1, LastSequence: 2, LastOffset: 6, TxnFirstOffset: 4},
 		{ProducerID: 7 << 32, LastSequence: 2, LastOffset: 9, TxnFirstOffset: -1},
 	}
+}
+
+func TestSharedProducerIDsSurviveARestore(t *testing.T) {
+	restored := expectProducers(t, 2, uploadedProducers())
+	expectProducers(t, restored.Topics[0].Partitions[0].LeaderEpoch, uploadedProducers())
+}
+
+func TestSharedProducerIDsFromAnotherClusterRecognizeNoRetry(t *testing.T) {
+	added := expectProducers(t, 2, uploadedProducers())
+	added.AddToCluster()
+	want := uploadedProducers()[1:]
+	want[0].LastSequence = -1
+	expectProducers(t, added.Topics[0].Partitions[0].LeaderEpoch, want)
+}
+
+// expectProducers checks what a new replica and a restore read from a segment of leader epoch 2, if the partition has
+// reached the given epoch without a later upload. It returns the plan of that restore.
+func expectProducers(t *testing.T, epoch kafka.LeaderEpoch, want []storage.SnapshotEntry) *restore.Plan {
+	t.Helper()
 	c := newCluster(t)
 	topic := c.topic("events", 1, true)
-	topic.Partitions[0].Epoch, topic.Partitions[0].Tier.LeaderEpoch = 1002, 1002
+	topic.Partitions[0].Epoch, topic.Partitions[0].Tier.LeaderEpoch = epoch, epoch
 	c.image = c.image.WithTopic(topic)
 	entry, _ := c.upload(topic, 0, 0, 10, func(tail *segment.Tail) {
-		tail.ProducerSnapshot = storage.AppendProducerSnapshot(nil, entries)
+		tail.ProducerSnapshot = storage.AppendProducerSnapshot(nil, uploadedProducers())
 	})
 	c.commit(topic, 0, entry)
 	c.checkpoint()
 	manifests := manifest.New(manifest.Options{Source: c, Bucket: c.bucket, ClusterID: old, CacheBytes: 1 << 20})
 	recalled, err := restore.Recall(c.bucket, manifests)(t.Context(), kafka.TopicIDPartition{ID: topic.ID}, 10)
 	must(t, err)
-	entries[1].LastSequence = -1
-	for _, snapshot := range [][]byte{recalled.Producers, c.plan(restore.Options{}).Topics[0].Partitions[0].Producers} {
+	plan := c.plan(restore.Options{})
+	for _, snapshot := range [][]byte{recalled.Producers, plan.Topics[0].Partitions[0].Producers} {
 		got, err := storage.ParseProducerSnapshot(snapshot)
 		must(t, err)
-		if diff := cmp.Diff(entries[1:], got); diff != "" {
+		if diff := cmp.Diff(want, got); diff != "" {
 			t.Error(diff)
 		}
 	}
+	return plan
 }
