@@ -80,10 +80,14 @@ func (l *Log) viewsWithAborted(offset int64) (views []segmentView, err error) {
 func (v *segmentView) collectAborted(into []AbortedTransaction, start, end int64) (
 	found []AbortedTransaction, settled bool, err error,
 ) {
-	if err := v.open(); err != nil {
+	open, release := v.open, v.release
+	if v.segment.missing.Load() { // readers of earlier segments need only its index
+		open, release = v.openIndexes, v.releaseIndexes
+	}
+	if err := open(); err != nil {
 		return into, false, err
 	}
-	defer v.release()
+	defer release()
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer recoverFault(&err)
 	found, settled = collectAborted(into, v.aborted, start, end)

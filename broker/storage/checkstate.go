@@ -116,6 +116,23 @@ func (l *Log) saveCheckStates() error {
 	return nil
 }
 
+// openIndexes takes a reference on the segment's mapped indexes, unless the view has them in memory.
+func (v *segmentView) openIndexes() error {
+	if v.maps == nil {
+		return nil
+	}
+	v.maps = v.segment.maps.Load() // another reader may have had the indexes rebuilt
+	maps, err := v.segment.env.maps.acquire(v.maps, (*segmentMaps)(v.segment))
+	if err != nil {
+		return err
+	}
+	v.offsets, v.times, v.aborted = maps.offsets.Bytes(), maps.times.Bytes(), maps.aborted.Bytes()
+	if err = v.checkIndexes(maps); err != nil {
+		v.releaseIndexes()
+	}
+	return err
+}
+
 // checkIndexes compares mapped indexes with their checksum, at most once per ManagerOptions.TrustWindow.
 func (v *segmentView) checkIndexes(maps *indexMaps) error {
 	env := v.segment.env

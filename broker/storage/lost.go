@@ -96,6 +96,9 @@ func (m *Manager) KeepCorrupt(l *Log, baseOffset int64) (string, error) {
 	if err != nil {
 		return "", err
 	}
+	if err := view.segment.fault(); errors.Is(err, fs.ErrNotExist) { // an empty directory would pass for the copy
+		return "", err
+	}
 	return m.keepCopy(l, fmt.Append(nil, l.id, baseOffset, view.nextBase), func(partial string) error {
 		return l.copySegmentTail(&view, partial, baseOffset)
 	})

@@ -255,15 +255,8 @@ func (v *segmentView) open() error {
 	if v.file, err = v.segment.env.files.acquire(&v.segment.data, v.segment); err != nil || v.maps == nil {
 		return err
 	}
-	v.maps = v.segment.maps.Load() // another reader may have had the indexes rebuilt
-	maps, err := v.segment.env.maps.acquire(v.maps, (*segmentMaps)(v.segment))
-	if err != nil {
+	if err = v.openIndexes(); err != nil {
 		v.segment.Release()
-		return err
-	}
-	v.offsets, v.times, v.aborted = maps.offsets.Bytes(), maps.times.Bytes(), maps.aborted.Bytes()
-	if err = v.checkIndexes(maps); err != nil {
-		v.release()
 	}
 	return err
 }

@@ -19,8 +19,8 @@ import (
 
 // recovery holds the state needed to open a log. It relies on the saved flushed offset, a lower bound of what was
 // synced. Data below that offset must be complete: if it is corrupt or missing, the log is not silently truncated, and
-// stays offline unless remote segments let it keep serving. At or above that offset, a power loss may have kept any
-// subset of blocks, so the log is truncated at the first bad batch.
+// stays offline unless the damage is in a segment that needs no scan. At or above that offset, a power loss may have
+// kept any subset of blocks, so the log is truncated at the first bad batch.
 //
 // A segment is trusted without a scan if it was sealed and flushed and its file size is unchanged. After a clean
 // shutdown, so is the active segment. From the first untrusted segment on, segments are scanned to verify their
@@ -51,6 +51,7 @@ type recovery struct {
 type segmentFile struct {
 	baseOffset int64
 	size       int64
+	missing    bool // only the saved state knows the segment
 }
 
 // open loads a log from disk, before any other goroutine can use it. saved is its state from the state database. If
@@ -79,7 +80,7 @@ func (l *Log) open(clean bool, displaced displacement, saved *savedLog) error {
 	if err != nil {
 		return err
 	}
-	if err := r.openSegments(r.withMissing(files)); err != nil {
+	if err := r.openSegments(files); err != nil {
 		r.abandon()
 		return err
 	}
@@ -142,6 +143,7 @@ func (r *recovery) listFiles() ([]segmentFile, error) {
 		l.removeFiles(files[0].baseOffset)
 		files = files[1:]
 	}
+	files = r.withMissing(files) // their indexes stay: the aborted transactions may concern earlier segments
 	return files, r.removeOrphans(names, files)
 }
 

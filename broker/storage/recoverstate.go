@@ -132,6 +132,9 @@ func (r *recovery) openLast() error {
 		return nil
 	}
 	last := r.last()
+	if last.fault() != nil { // its successors were removed, but a damaged segment cannot be appended to
+		return &MissingError{PartitionDir: r.log.partitionDir().path(), Start: last.baseOffset, EndOffset: r.end}
+	}
 	if last.indexes == nil { // a sealed segment whose successors were removed
 		r.scanned = len(r.opened) - 1
 		return r.openActive(last)

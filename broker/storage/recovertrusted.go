@@ -1,7 +1,11 @@
 package storage
 
 import (
+	"fmt"
+	"io/fs"
 	"slices"
+
+	"github.com/firnlog/firn/broker/record"
 )
 
 // openSegment opens one segment, scanning it unless its saved state can be trusted. If the scan truncates the segment,
@@ -10,14 +14,17 @@ func (r *recovery) openSegment(file segmentFile, following []segmentFile) (bad *
 	l, isLast := r.log, len(following) == 0
 	s := l.newSegment(file.baseOffset)
 	state, trusted := r.trust(file, isLast)
-	resized := !trusted && !isLast && r.mayStayOnline(state) && state.NextBaseOffset <= following[0].baseOffset
-	if (trusted || resized) && r.scanned == len(r.opened) {
+	damaged := !trusted && !isLast && r.mayStayOnline(state) && state.NextBaseOffset <= following[0].baseOffset &&
+		!r.isOtherCopy(s, file, state)
+	if (trusted || damaged) && r.scanned == len(r.opened) {
 		s.state, s.headers.unknown = state, state.Size > 0
 		if saved := r.checks[s.baseOffset]; saved != nil && saved.Size == state.Size && saved.EndOffset == state.EndOffset {
 			s.checked.Store(saved)
 			s.headers = saved.Headers
 		}
-		if resized {
+		if file.missing {
+			l.noteDamage(s, fmt.Errorf("%s: %w", s.path(logSuffix), fs.ErrNotExist))
+		} else if damaged {
 			l.noteDamage(s, s.checkSize(file.size))
 		}
 		s.offsetEntries.Store(state.OffsetEntries)
@@ -29,6 +36,9 @@ func (r *recovery) openSegment(file segmentFile, following []segmentFile) (bad *
 			return nil, r.openActive(s)
 		}
 		return nil, nil
+	}
+	if file.missing {
+		return nil, &MissingError{PartitionDir: l.partitionDir().path(), Start: s.baseOffset, EndOffset: state.EndOffset}
 	}
 	r.opened = append(r.opened, s)
 	return r.scanSegment(s, file.size, following)
@@ -44,33 +54,53 @@ func (r *recovery) trust(file segmentFile, isLast bool) (segmentState, bool) {
 	return state, known && state.Size == file.size && (r.clean && (isLast || state.Sealed) || flushed)
 }
 
-// withMissing inserts an empty placeholder for each uploaded segment whose file is missing in the middle of the log.
-// Recovery then keeps the earlier segments, which stay until their remote copies are verified.
+// withMissing inserts an entry for each sealed, flushed segment whose file is missing before the last file. It leaves
+// out the oldest segments if their records are deleted or uploaded.
 func (r *recovery) withMissing(files []segmentFile) []segmentFile {
-	for i := 0; i+1 < len(files); i++ {
+	if len(files) == 0 {
+		return nil
+	}
+	next, needed := r.saved.LocalStart, max(r.saved.LogStartOffset, r.log.remoteEnd())
+	for r.isMissing(next, files[0]) && r.states[next].NextBaseOffset <= needed {
+		next = r.states[next].NextBaseOffset
+	}
+	for i := 0; i < len(files); i++ {
+		if r.isMissing(next, files[i]) {
+			files = slices.Insert(files, i, segmentFile{baseOffset: next, missing: true})
+		}
 		state := r.states[files[i].baseOffset]
-		next := state.NextBaseOffset
-		if !r.isUploaded(state) {
+		if !r.mayStayOnline(state) {
 			break
 		}
-		if missing := r.states[next]; next < files[i+1].baseOffset && missing.Size > 0 &&
-			missing.NextBaseOffset <= files[i+1].baseOffset && r.isUploaded(missing) {
-			files = slices.Insert(files, i+1, segmentFile{baseOffset: next})
-		}
+		next = state.NextBaseOffset
 	}
 	return files
 }
 
-// mayStayOnline reports whether the log stays online if this segment's file has the wrong size; the segment is then
-// only marked as corrupt. That applies to sealed, flushed segments of a log that has remote segments, because an
-// offline log could not serve those.
-func (r *recovery) mayStayOnline(state segmentState) bool {
-	return state.Sealed && state.NextBaseOffset <= r.saved.FlushedOffset && r.log.remoteEnd() > 0
+// isMissing reports whether the saved state has a sealed, flushed segment at baseOffset that precedes a file.
+func (r *recovery) isMissing(baseOffset int64, before segmentFile) bool {
+	state := r.states[baseOffset]
+	return r.mayStayOnline(state) && baseOffset < state.NextBaseOffset && state.NextBaseOffset <= before.baseOffset
 }
 
-// isUploaded reports whether the bucket has the records of a sealed segment, so that the log can serve without it.
-func (r *recovery) isUploaded(state segmentState) bool {
-	return state.Sealed && state.NextBaseOffset <= min(r.saved.FlushedOffset, r.log.remoteEnd())
+// mayStayOnline reports whether the log stays online if this segment's file is missing or has the wrong size; the
+// segment is then only marked as damaged. That applies to sealed, flushed segments, because the rest of the log needs
+// only their saved state.
+func (r *recovery) mayStayOnline(state segmentState) bool {
+	return state.Sealed && state.NextBaseOffset <= r.saved.FlushedOffset
+}
+
+// isOtherCopy reports whether a file of an unexpected size has whole batches up to the segment's end, as when an
+// operator has put back a copy from before a compaction. Such a file is scanned, unless the log has remote segments.
+func (r *recovery) isOtherCopy(s *segment, file segmentFile, state segmentState) bool {
+	if file.missing || r.log.remoteEnd() > 0 {
+		return false
+	}
+	end := s.baseOffset
+	err := reach{segment: s, size: file.size}.walk(end, func(_ *batchScan, header record.Batch, _ *record.EndMarker) {
+		end = header.NextOffset()
+	})
+	return err == nil && end >= state.EndOffset
 }
 
 // openActive makes the last segment writable if recovery has not scanned it. It loads the indexes into memory, or

@@ -32,7 +32,7 @@ func TestADamagedLogBeginsAnewWhereOtherReplicasHaveItsRecords(t *testing.T) {
 			}
 			m, _ := d.start(t, Config{})
 			wanted := NewLog{TopicPartition: testTopic, TopicID: testID}
-			if _, err := m.createLog(wanted); (err == nil) != (c.wantEnd > 0) {
+			if l, err := m.createLog(wanted); (err != nil) != (name == "the folder has gone") || err == nil && l.EndOffset() != 50 {
 				t.Fatalf("the only copy: %v", err)
 			}
 			wanted.Replaceable = true

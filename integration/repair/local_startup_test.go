@@ -111,21 +111,88 @@ func TestOfflineOnlyReplicaServesUploadedRecordsWithoutShowingAnEnd(t *testing.T
 
 func TestLocalDamageThatKeepsALogOfflineIsReportedWithItsOffsets(t *testing.T) {
 	for size, want := range map[int64]string{
-		0:  "offsets 0 to 17 of t-0 are missing",
-		10: "offsets 0 to 17 of t-0 are unreadable",
+		0:  "offsets 54 to 59 of t-0 are missing",
+		10: "offsets 54 to 59 of t-0 are unreadable",
 	} {
 		t.Run(want, func(t *testing.T) {
 			withLocalLogs(t, []int{1}, false, 1, func(c *onDisks) {
 				c.Stop(1)
-				file := testbed.Try(c.Members[1].Disks.Files.OpenReadWrite(c.segment(1, 0))).OrFail(c.T)
-				c.Must(file.Truncate(size))
-				c.Must(file.Close())
+				c.cut(54, size)
 				c.Begin(1)
 				c.Sleep(30 * time.Second)
 				testbed.ExpectWords(c.T, c.Findings(4), "logs_offline", want)
 			})
 		})
 	}
+}
+
+// cut truncates a segment of broker 1, or removes it if size is negative. It returns the intact file.
+func (c *onDisks) cut(baseOffset int, size int64) []byte {
+	files, name := c.Members[1].Disks.Files, c.segment(1, baseOffset)
+	intact := testbed.Try(vfs.ReadFile(files, name)).OrFail(c.T)
+	if size < 0 {
+		c.Must(files.Remove(name))
+	} else {
+		c.Must(vfs.WriteFileAtomic(files, name, intact[:size]))
+	}
+	return intact
+}
+
+func TestUntieredOnlyReplicaServesTheSegmentsBesideADamagedOne(t *testing.T) {
+	for _, one := range []struct {
+		base   int
+		size   int64
+		killed bool
+	}{{0, -1, false}, {0, 10, true}, {18, 0, false}, {18, -1, true}, {36, -1, false}, {36, 5000, false}} {
+		t.Run(fmt.Sprintf("%+v", one), func(t *testing.T) {
+			withLocalLogs(t, []int{1}, false, 1, func(c *onDisks) {
+				if one.killed {
+					c.Crash(machine.LoseNothing, 1)
+				} else {
+					c.Stop(1)
+				}
+				intact, base, end := c.cut(one.base, one.size), int64(one.base), int64(one.base+18)
+				c.Begin(1)
+				c.Sleep(30 * time.Second)
+				c.Equal("the error in the active segment", c.FetchAt(1, "", 54).ErrorCode, 0)
+				c.sent = append(c.sent, c.SalvageBatches(60, 1)...)
+				c.Restart(1)
+				c.Sleep(30 * time.Second)
+				testbed.ExpectWords(t, c.Findings(4), "logs_offline", fmt.Sprintf("offsets %d to %d of t-0", base, end-1))
+				c.Equal("the error in the damaged segment", kafka.Errno(c.FetchAt(1, "", end-1).ErrorCode), kafka.KafkaStorageError)
+				c.Equal("the earliest offset", c.OffsetAt("t", 0, testbed.Earliest), 0)
+				testbed.ExpectSame(t, c.ReadTo("t", 0, end, 61), c.sent[end:])
+				if base > 0 {
+					testbed.ExpectSame(t, c.ReadTo("t", 0, 0, base), c.sent[:base])
+				}
+				c.Stop(1)
+				c.Must(vfs.WriteFileAtomic(c.Members[1].Disks.Files, c.segment(1, one.base), intact))
+				c.Begin(1)
+				testbed.ExpectSame(t, c.ReadTo("t", 0, 0, 61), c.sent)
+				c.ExpectHealth(4, "topics_untiered", "single_replicas")
+			})
+		})
+	}
+}
+
+func TestMissingSegmentOfAnOnlyReplicaIsUploadedWhenItIsPutBack(t *testing.T) {
+	withLocalLogs(t, []int{1}, true, 1, func(c *onDisks) {
+		c.Configure(4, "t", "remote.copy.lag.ms=3600000")
+		c.sent = append(c.sent, c.SalvageBatches(60, 20)...)
+		c.Stop(1)
+		intact := c.cut(54, -1)
+		c.Begin(1)
+		c.Configure(4, "t", "remote.copy.lag.ms=0")
+		c.Sleep(time.Minute)
+		c.Equal("the error in the active segment", c.FetchAt(1, "", 79).ErrorCode, 0)
+		c.Equal("the remote end offset", c.TierOfT().End, 54)
+		c.Stop(1)
+		c.Must(vfs.WriteFileAtomic(c.Members[1].Disks.Files, c.segment(1, 54), intact))
+		c.Begin(1)
+		c.Within(5*time.Minute, "the segment is uploaded", func() bool { return c.TierOfT().End > 54 })
+		testbed.ExpectSame(t, c.ReadTo("t", 0, 0, 80), c.sent)
+		c.ExpectHealth(4, "single_replicas")
+	})
 }
 
 // A batch's checksum does not cover its base offset.
