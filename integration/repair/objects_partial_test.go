@@ -17,6 +17,7 @@ import (
 	"github.com/firnlog/firn/integration/machine"
 	"github.com/firnlog/firn/integration/testbed"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/tiering/objectstore/objectstoretest"
 	"github.com/firnlog/firn/tiering/segment"
 )
 
@@ -215,4 +216,54 @@ func TestObjectWithoutItsStartKeepsServingTheRecordsBeforeItsCorruptChunk(t *tes
 			})
 		})
 	}
+}
+
+// Uploads are slow, so the readers come before any second repair.
+func TestPartialRepairHidesNoIntactRecord(t *testing.T) {
+	withSealedObjects(t, nil, func(cluster objectCluster) {
+		cluster.stopSealing()
+		c := mergeChunks(cluster)
+		corrupt := c.damage(c.key, "missing")
+		corrupt[segment.DefaultChunkBytes*9/2] ^= 1
+		c.PutObject(c.key, corrupt)
+		c.verify()
+		before := c.TierOfT().Segments
+		c.inject(testbed.SegmentPuts(), objectstoretest.Delay(5*time.Second))
+		c.Within(10*time.Minute, "the object is replaced", func() bool { return c.TierOfT().Segments != before })
+		c.Sleep(time.Second)
+		for _, offset := range []int64{0, 14, 20, 23} {
+			c.Equal(fmt.Sprint("the error at offset ", offset), c.FetchAt(4, "", offset).ErrorCode, 0)
+		}
+		testbed.ExpectWords(t, c.Findings(4), "objects_damaged", "(offsets 15 to 19 of t-0)")
+	})
+}
+
+func TestObjectIsRepairedWholeIfTheReplicasHaveItsCorruptPart(t *testing.T) {
+	withSealedObjects(t, nil, func(c objectCluster) {
+		sent, client := testbed.Numbered("t", 0, 0, 12, segment.DefaultChunkBytes/4), c.Client()
+		for i, r := range sent {
+			if _, _ = rand.NewChaCha8([32]byte{byte(i)}).Read(r.Value); i == 2 {
+				c.evict()
+				c.Configure(4, "t", "local.retention.ms=-2")
+			}
+			c.Produce(client, r)
+			c.AwaitUploadOfT()
+		}
+		sent = append(sent, c.upload(19)...)
+		c.SetForAll("firn.tier.merge.bytes", "16777216")
+		var key string
+		c.Within(time.Hour, "the first objects are merged and deleted", func() bool {
+			key = c.Segments()[0]
+			return testbed.Try(segment.ParseKey(key)).OrFail(t).EndOffset > 6
+		})
+		c.SetForAll("firn.tier.merge.bytes", "0")
+		corrupt := c.damage(key, "missing")
+		corrupt[segment.DefaultChunkBytes*3/2] ^= 1
+		c.PutObject(key, corrupt)
+		c.verify()
+		c.Within(20*time.Minute, "the damaged object is deleted", func() bool { return !slices.Contains(c.Segments(), key) })
+		c.expectNoDamage()
+		c.evict()
+		testbed.ExpectSame(t, c.ReadAll("t", 0), sent)
+	})
 }

@@ -15,7 +15,8 @@ import (
 )
 
 // If the replicas have only the end of a damaged object, a partial repair uploads that end, so that local retention can
-// continue. The other offsets get a placeholder, which is tracked and repaired like a missing object.
+// continue. The same commit adds the object's intact records. The other offsets get a placeholder, which is tracked and
+// repaired like a missing object.
 
 // partialAfter is how long damage must last before a partial repair. Until then, a replica with all the records may
 // return or the object may reappear, as in a store that is still being copied. A placeholder would outlast that in the
@@ -63,12 +64,12 @@ func (p *pass) recoverableFrom(ctx context.Context, tree *manifest.Tree, object 
 	return start, nil
 }
 
-// fromOriginal replaces a placeholder with the records of the damaged object that it keeps, starting at offset from. It
-// returns errPartial if only the records before or after a corrupt chunk could be copied.
+// fromOriginal replaces a placeholder with the records of the damaged object that it keeps. It returns errPartial if
+// only the records before or after a corrupt chunk could be copied.
 //
 // Unlike a replica's records, these need no comparison with erasures and compaction. The object was current when the
 // placeholder replaced it, and both stop at a placeholder whose records they would have to remove.
-func (p *pass) fromOriginal(ctx context.Context, object Object, placeholder command.Item, from int64) error {
+func (p *pass) fromOriginal(ctx context.Context, object Object, placeholder command.SegmentEntry) error {
 	if time.Now().Before(object.rereadAt) {
 		return errors.New("it is corrupt")
 	}
@@ -78,8 +79,9 @@ func (p *pass) fromOriginal(ctx context.Context, object Object, placeholder comm
 	} else if err != nil {
 		return err
 	}
-	whole, err := p.log.Recover(ctx, original, rewrite.Repair{
-		Old: placeholder, From: from, Allow: func(int64) error { return p.checkNotCleaning() },
+	whole, err := p.log.Reupload(ctx, rewrite.Repair{
+		Old: placeholder, From: placeholder.EndOffset, Original: original, Keep: true,
+		Allow: func(int64) error { return p.checkNotCleaning() },
 	})
 	if isCorrupt(err) {
 		p.tracker.update(object.Key, func(known *Object) { known.rereadAt = time.Now().Add(rereadWait(original.Bytes)) })

@@ -205,7 +205,7 @@ func (p *pass) repair(ctx context.Context, object Object) (from string, err erro
 		return from, err
 	}
 	from = manifest.OriginalName(object.Key)
-	failure := p.fromOriginal(ctx, object, old, base)
+	failure := p.fromOriginal(ctx, object, old.(command.SegmentEntry))
 	if failure != nil && !errors.Is(failure, errPartial) {
 		return "", fmt.Errorf("%w; restore %s: %w", err, from, failure)
 	}
@@ -213,7 +213,7 @@ func (p *pass) repair(ctx context.Context, object Object) (from string, err erro
 }
 
 // fromReplicas is like repair for the records of an object from offset base on. It returns errPartial if the replicas
-// have only the last of them.
+// have only the last of them, and the object cannot supply all the others.
 func (p *pass) fromReplicas(ctx context.Context, tree *manifest.Tree, object listed, base int64) (string, error) {
 	start, err := p.recoverableFrom(ctx, tree, object, base)
 	if err != nil {
@@ -223,10 +223,10 @@ func (p *pass) fromReplicas(ctx context.Context, tree *manifest.Tree, object lis
 		if s.start > start {
 			continue
 		}
-		switch failure := p.upload(ctx, object.item, s, start); {
+		switch whole, failure := p.upload(ctx, object.item, s, base, start); {
 		case failure != nil:
 			err = cmp.Or(err, failure)
-		case start == base:
+		case whole:
 			return fmt.Sprint("broker ", s.broker), nil
 		default:
 			p.options.Logger.Warn("uploaded the last records of a damaged object again; no in-sync replica has the others",
@@ -246,24 +246,32 @@ func (p *pass) checkNotCleaning() error {
 	return nil
 }
 
-// upload replaces the object old with the records of replica s, starting at offset from.
-func (p *pass) upload(ctx context.Context, old command.Item, s *source, from int64) error {
+// upload replaces the object old with the records of replica s, starting at offset from, and with its own intact
+// records between base and from. whole is false if a placeholder remains.
+func (p *pass) upload(ctx context.Context, old command.Item, s *source, base, from int64) (whole bool, err error) {
 	state, err := s.call(ctx, recordsRequest{Ask: askState, Range: Range{from, old.Summary().EndOffset}})
 	if err != nil {
-		return err
+		return false, err
 	}
-	err = p.log.Reupload(ctx, rewrite.Repair{
-		Old: old, From: from, Keep: keepsOriginal(old), Replica: s, Aborted: state.Aborted,
+	var original *rewrite.Stored
+	if from > base && keepsOriginal(old) {
+		original, err = p.log.Original(ctx, old.(command.SegmentEntry))
+		if err != nil && !errors.Is(err, objectstore.ErrNotFound) {
+			return false, err
+		}
+	}
+	whole, err = p.log.Reupload(ctx, rewrite.Repair{
+		Old: old, From: from, Original: original, Keep: keepsOriginal(old), Replica: s, Aborted: state.Aborted,
 		Allow: func(size int64) error {
 			return cmp.Or(p.checkNotCleaning(), p.describe(old, from, size, state.Cleaned).check())
 		},
 	})
 	if errors.Is(err, errLessCompacted) {
 		if _, failure := s.call(ctx, recordsRequest{Ask: askCompaction}); failure != nil {
-			return fmt.Errorf("%w: %w", errLessCompacted, failure)
+			return false, fmt.Errorf("%w: %w", errLessCompacted, failure)
 		}
 	}
-	return err
+	return whole, err
 }
 
 func (p *pass) describe(old command.Item, from, size, cleaned int64) replacement {

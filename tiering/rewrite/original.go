@@ -1,7 +1,9 @@
 package rewrite
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 
@@ -14,78 +16,96 @@ import (
 	"github.com/firnlog/firn/tiering/segment"
 )
 
-// Original returns the damaged object that a placeholder keeps in the bucket. The error is objectstore.ErrNotFound if
-// it is missing.
-func (l *Log) Original(ctx context.Context, placeholder command.Item) (Stored, error) {
+// Original returns the object of a damaged segment or, for a placeholder, the damaged object that it keeps in the
+// bucket. The error is objectstore.ErrNotFound if a placeholder's is missing.
+func (l *Log) Original(ctx context.Context, entry command.SegmentEntry) (*Stored, error) {
+	if !entry.Summary().IsPlaceholder() {
+		return &Stored{Key: l.keyOf(entry), Bytes: entry.ObjectBytes}, nil
+	}
 	ctx, cancel := watchdog.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	key, size, err := manifest.FindOriginal(ctx, l.options.Bucket, l.keyOf(placeholder))
-	if err == nil && size < 0 {
-		err = objectstore.ErrNotFound
+	key, size, err := manifest.FindOriginal(ctx, l.options.Bucket, l.keyOf(entry))
+	if err != nil || size < 0 {
+		return nil, cmp.Or(err, objectstore.ErrNotFound)
 	}
-	return Stored{Key: key, Bytes: size}, err
+	return &Stored{Key: key, Bytes: size}, nil
 }
 
-// Recover is like Reupload for a placeholder, but takes the records and aborted transactions from its original. If that
-// has a corrupt chunk among those records, it uploads only the later ones or, if there are none, the earlier ones. The
-// placeholder then stays for the others, and whole is false.
-func (l *Log) Recover(ctx context.Context, original Stored, repair Repair) (whole bool, err error) {
-	if original.tail, err = l.readTail(ctx, original); err != nil {
-		return false, err
-	}
-	if found := original.tail.Key(); found != original.Key {
-		return false, fmt.Errorf("it has the content of %s", found)
-	}
-	repair.Keep = true
-	for _, aborted := range original.tail.AbortedTransactions {
-		repair.Aborted = append(repair.Aborted, storage.AbortedTransaction(aborted))
-	}
-	if whole, err = l.recoverEnd(ctx, original, repair); segment.IsCorrupt(err) {
-		return l.recoverStart(ctx, original, repair)
-	}
-	return whole, err
-}
+// intactRun is a range of offsets whose batches are intact in an original. A scan for them starts at position.
+type intactRun struct{ position, from, end int64 }
 
-func (l *Log) recoverEnd(ctx context.Context, original Stored, repair Repair) (whole bool, err error) {
-	position, from, err := l.intactEnd(ctx, original, repair.From, repair.Old.Summary().EndOffset)
-	if err != nil {
-		return false, err
+// copyOriginal uploads the original's intact records at both ends of the offsets [from, end). It is no error that there
+// are none if a replica has supplied the later offsets.
+func (r *reupload) copyOriginal(ctx context.Context, from, end int64) error {
+	l, original := r.log, *r.Original
+	runs, err := l.intactEnds(ctx, &original, from, end)
+	if errors.Is(err, objectstore.ErrUnavailable) || errors.Is(err, context.DeadlineExceeded) || ctx.Err() != nil ||
+		len(runs) == 0 && r.Replica == nil {
+		return cmp.Or(err, ctx.Err())
 	}
-	source, err := l.sourceAt(ctx, original, position, aheadBytes)
-	if err != nil {
-		return false, err
-	}
-	defer source.Close()
-	whole = from == repair.From
-	repair.From, repair.Replica = from, &originalReader{source: source, tail: original.tail}
-	return whole, l.Reupload(ctx, repair)
-}
-
-// recoverStart uploads the batches before the first corrupt chunk. It fails if there are none.
-func (l *Log) recoverStart(ctx context.Context, original Stored, repair Repair) (whole bool, err error) {
-	position, end := original.tail.Position(repair.From), repair.Old.Summary().EndOffset
-	scan, err := l.chunksAt(ctx, original, position)
-	for err == nil && repair.to < end {
-		var batch record.Batch
-		if batch, err = scan.nextBatch(); err == io.EOF {
-			repair.to, err = end, nil
-		} else if err == nil {
-			repair.to = min(batch.NextOffset(), end)
+	for _, run := range runs {
+		source, err := l.chunksAt(ctx, original, run.position)
+		if err != nil {
+			return err
+		}
+		reader := &originalReader{source: source, tail: original.tail}
+		p := portion{base: run.from, from: run.from, end: run.end, replica: reader}
+		if run.from == from {
+			p.base = r.old.BaseOffset
+		}
+		for _, aborted := range original.tail.AbortedTransactions {
+			p.aborted = append(p.aborted, storage.AbortedTransaction(aborted))
+		}
+		if err := r.upload(ctx, p); err != nil {
+			return err
 		}
 	}
-	if err != nil && (!segment.IsCorrupt(err) || repair.to <= repair.From) {
-		return false, err
-	}
-	source, err := l.chunksAt(ctx, original, position)
-	if err != nil {
-		return false, err
-	}
-	repair.Replica = &originalReader{source: source, tail: original.tail}
-	return repair.to == end, l.Reupload(ctx, repair)
+	return nil
 }
 
-// chunksAt is like sourceAt, but reads one chunk at a time, so that only batches in a corrupt chunk fail. The Source
-// need not be closed.
+// intactEnds reads an original's tail, and returns the runs in [from, end) before its first corrupt chunk and after its
+// last one. An intact range is a single run. If no run reaches end, the error says why.
+func (l *Log) intactEnds(ctx context.Context, original *Stored, from, end int64) (runs []intactRun, err error) {
+	if original.tail, err = l.readTail(ctx, *original); err != nil {
+		return nil, err
+	}
+	if found := original.tail.Key(); found != original.Key {
+		return nil, fmt.Errorf("it has the content of %s", found)
+	}
+	first := original.tail.Position(from)
+	for position := first; ; {
+		run, next, err := l.scanRun(ctx, *original, position, end)
+		if position == first || run.from < from {
+			run.from = from
+		}
+		if run.from < run.end && (run.from == from || run.end == end) {
+			runs = append(runs, run)
+		}
+		if !segment.IsCorrupt(err) || next.From >= end {
+			return runs, err
+		}
+		position = next.Position
+	}
+}
+
+// scanRun reads batches from a position up to the offset end. If a chunk is corrupt, it returns the run before it, and
+// the next batch boundary after it.
+func (l *Log) scanRun(ctx context.Context, original Stored, position, end int64) (intactRun, segment.Cut, error) {
+	run := intactRun{position: position, from: end}
+	scan, err := l.chunksAt(ctx, original, position)
+	for err == nil && run.end < end {
+		var batch record.Batch
+		if batch, err = scan.nextBatch(); err == io.EOF {
+			run.end, err = end, nil
+		} else if err == nil {
+			run.from, run.end = min(run.from, batch.BaseOffset()), min(batch.NextOffset(), end)
+		}
+	}
+	return run, original.tail.Cut(scan.end + original.tail.ChunkBytes), err
+}
+
+// chunksAt is like sourceAt, but reads one chunk at a time, so that only batches in a corrupt chunk fail. It returns
+// the Source even with an error. The Source need not be closed.
 func (l *Log) chunksAt(ctx context.Context, object Stored, position int64) (*Source, error) {
 	unit := object.tail.ChunkBytes
 	s := &Source{tail: object.tail, end: position / unit * unit}
@@ -94,34 +114,6 @@ func (l *Log) chunksAt(ctx context.Context, object Stored, position int64) (*Sou
 		return l.readPart(ctx, part{&object, s.end, min(unit, object.tail.DataBytes-s.end)}, nil)
 	}
 	return s, s.join(int(position % unit))
-}
-
-// intactEnd returns the position and the offset from which an object's records in [from, end) are intact. It fails if
-// the last ones are not. It reads backwards, so that an attempt costs little once only a corrupt end remains.
-func (l *Log) intactEnd(ctx context.Context, object Stored, from, end int64) (position, offset int64, _ error) {
-	tail := object.tail
-	first, unit := tail.Position(from), tail.ChunkBytes
-	for at := tail.Position(end-1) / unit * unit; at+unit > first && at >= 0; at -= unit {
-		_, damage := l.readPart(ctx, part{&object, at, min(unit, tail.DataBytes-at)}, nil)
-		if watchdog.Progress(ctx); damage == nil {
-			continue
-		}
-		cut := tail.Cut(at + unit)
-		if !segment.IsCorrupt(damage) || cut.Below >= end {
-			return 0, 0, damage
-		}
-		source, err := l.sourceAt(ctx, object, cut.Position, ScanBytes)
-		if err != nil {
-			return 0, 0, err
-		}
-		batch, err := source.nextBatch()
-		if err == nil {
-			offset = max(from, batch.BaseOffset())
-		}
-		source.Close()
-		return cut.Position, offset, err
-	}
-	return first, from, nil
 }
 
 // originalReader implements Replica for an object, which it reads once and in order.

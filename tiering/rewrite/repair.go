@@ -33,22 +33,24 @@ type Replica interface {
 // with a placeholder for [0, 600) and a new segment for [600, 1000). With Keep, the damaged object stays in the bucket,
 // and the placeholder's upload id is the complement of its id, by which it is found again.
 //
-// A later repair (see Recover) has the placeholder as Old, and reads from the kept object. If that is intact only in
-// [0, 400), to is 400: a segment replaces those offsets, and the placeholder shrinks to [400, 600).
+// With Original, the same commit adds that object's intact records. If it is corrupt only in [400, 450), segments
+// replace [0, 400) and [450, 600) too, so the placeholder hides no record that readers could get before. A later repair
+// has the placeholder as Old, and may have only an Original.
 //
 // If Old is a manifest object, the segments below it are unknown. Its records are uploaded as segments of about
 // repairBytes and sealed in new leaves, and the objects that a listing finds in its range become garbage.
 type Repair struct {
 	Old command.Item
-	// From is the first offset to upload. Any of Old's offsets between the log start offset and From stay missing.
+	// From is the first offset to upload from Replica. Without a Replica, it is the end offset of Old.
 	From int64
-	// to, if not 0, is the offset from which Old, which must be a placeholder, stays. From must then skip no records.
-	to int64
+	// Original, if not nil, supplies offsets between the log start offset and From. It requires Keep. The offsets that it
+	// cannot supply stay missing.
+	Original *Stored
 	// Keep leaves the object of Old, which must be a segment, in the bucket if some of its offsets stay missing.
 	Keep    bool
 	Replica Replica
-	Aborted []storage.AbortedTransaction // the aborted transactions in the uploaded offsets
-	// Allow can veto the repair by returning an error. size is the total size of the replacement batches. It is called
+	Aborted []storage.AbortedTransaction // the aborted transactions in the offsets of Replica
+	// Allow can veto the repair by returning an error. size is the total size of the replica's batches. It is called
 	// before the last segment is uploaded, and before each attempt to commit.
 	Allow func(size int64) error
 }
@@ -61,14 +63,22 @@ const repairBytes = 1 << 30
 type reupload struct {
 	Repair
 	plan
-	old    command.SegmentEntry // the offset range, times and leader epoch for the new segments
-	size   int64
-	leases []*lease.Lease
+	old      command.SegmentEntry // the offset range, times and leader epoch for the new segments
+	size     int64
+	logStart int64
+	leases   []*lease.Lease
 }
 
-// Reupload uploads a replica's records in place of a damaged object, and replaces it with a single metadata commit. If
-// the object is no longer part of the log, the error is storage.ErrSegmentsChanged.
-func (l *Log) Reupload(ctx context.Context, repair Repair) (err error) {
+// portion is a range of offsets [base, end) that is uploaded from one source. Its records below from are left out.
+type portion struct {
+	base, from, end int64
+	replica         Replica
+	aborted         []storage.AbortedTransaction
+}
+
+// Reupload uploads new segments in place of a damaged object, and replaces it with a single metadata commit. whole is
+// false if a placeholder remains. If the object is no longer part of the log, the error is storage.ErrSegmentsChanged.
+func (l *Log) Reupload(ctx context.Context, repair Repair) (whole bool, err error) {
 	r := &reupload{Repair: repair, plan: l.planFor(repair.Old)}
 	defer func() {
 		for _, held := range r.leases {
@@ -76,25 +86,29 @@ func (l *Log) Reupload(ctx context.Context, repair Repair) (err error) {
 		}
 	}()
 	base, err := r.prepare(ctx)
-	for err == nil && base < r.old.EndOffset {
-		base, err = r.uploadNext(ctx, base)
+	if err == nil && r.Replica != nil { // first, because Allow may reject its records
+		err = r.upload(ctx, portion{base: base, from: r.From, end: r.old.EndOffset, replica: r.Replica, aborted: r.Aborted})
 	}
-	if err != nil {
-		return err
+	size := r.size
+	if err == nil && r.Original != nil && base > r.old.BaseOffset {
+		err = r.copyOriginal(ctx, max(r.old.BaseOffset, r.logStart), base)
+	}
+	if err != nil || len(r.added) == 0 {
+		return false, cmp.Or(err, storage.ErrSegmentsChanged)
 	}
 	// Upload ids reserved from here on are not renewed, so finish before their reservations expire.
 	ctx, cancel := context.WithTimeout(ctx, l.options.Deadline)
 	defer cancel()
-	if err := r.finish(ctx); err != nil {
-		return err
+	if whole, err = r.finish(ctx); err != nil {
+		return false, err
 	}
 	var rejection error
 	r.sink.wanted = func(logStart int64) bool {
-		rejection = r.Allow(r.size)
+		rejection = r.Allow(size)
 		return rejection == nil && logStart < r.added[0].Summary().EndOffset
 	}
 	err = l.swap(ctx, r.plan)
-	return cmp.Or(rejection, err)
+	return whole, cmp.Or(rejection, err)
 }
 
 // planFor returns a plan to replace old, a segment or a manifest object. The caller adds the new items.
@@ -120,7 +134,7 @@ func (r *reupload) prepare(ctx context.Context) (base int64, err error) {
 		MaxTimestamp: s.MaxTimestamp, MaxTimestampOffset: s.MaxTimestampOffset,
 		FirstAppendedAt: s.FirstAppendedAt, LastAppendedAt: s.LastAppendedAt,
 	}
-	r.old.EndOffset = cmp.Or(r.to, s.EndOffset)
+	r.logStart = tree.Start
 	if base = s.BaseOffset; r.From > tree.Start {
 		base = r.From
 	}
@@ -149,10 +163,18 @@ func (r *reupload) prepare(ctx context.Context) (base int64, err error) {
 	return base, nil
 }
 
-// uploadNext uploads the segment that starts at an offset, and returns its end offset.
-func (r *reupload) uploadNext(ctx context.Context, base int64) (end int64, err error) {
-	l, old := r.log, r.old
-	old.BaseOffset = base
+// upload uploads the segments of a portion.
+func (r *reupload) upload(ctx context.Context, p portion) (err error) {
+	for err == nil && p.base < p.end {
+		p.base, err = r.uploadNext(ctx, p)
+	}
+	return err
+}
+
+// uploadNext uploads the first segment of a portion, and returns its end offset.
+func (r *reupload) uploadNext(ctx context.Context, p portion) (end int64, err error) {
+	l, old, base := r.log, r.old, p.base
+	old.BaseOffset, old.EndOffset = base, p.end
 	s, err := l.replace([]command.SegmentEntry{old}, base, old.EndOffset)
 	if err != nil {
 		return 0, err
@@ -161,21 +183,21 @@ func (r *reupload) uploadNext(ctx context.Context, base int64) (end int64, err e
 	// Accept less free space than usual: the disk may be full of local segments that cannot be deleted until this repair
 	// is done.
 	s.leaveBytes /= 4
-	if err := r.fill(ctx, s); err != nil {
+	if err := r.fill(ctx, s, p); err != nil {
 		return 0, err
 	}
-	if r.size += s.size; s.endBase == old.EndOffset {
+	if r.size += s.size; s.endBase == r.old.EndOffset {
 		if err := r.Allow(r.size); err != nil {
 			return 0, err
 		}
 	}
-	for _, aborted := range r.Aborted {
+	for _, aborted := range p.aborted {
 		if aborted.FirstOffset < s.endBase && aborted.LastOffset >= base {
 			s.KeepAborted(aborted)
 		}
 	}
 	s.aborted = (&abortedList{all: s.aborted}).byMarker()
-	last, err := r.Replica.StateAt(ctx, s.endBase)
+	last, err := p.replica.StateAt(ctx, s.endBase)
 	if err != nil {
 		return 0, err
 	}
@@ -193,10 +215,10 @@ func (r *reupload) uploadNext(ctx context.Context, base int64) (end int64, err e
 	return s.endBase, nil
 }
 
-// fill copies the replica's batches into a sink, and lowers its end offset if they do not all fit.
-func (r *reupload) fill(ctx context.Context, s *Sink) error {
-	for next := max(s.firstBase, r.From); next < s.endBase && ctx.Err() == nil; {
-		batches, err := r.Replica.Read(ctx, next, s.endBase)
+// fill copies a portion's batches into a sink, and lowers its end offset if they do not all fit.
+func (r *reupload) fill(ctx context.Context, s *Sink, p portion) error {
+	for next := max(s.firstBase, p.from); next < s.endBase && ctx.Err() == nil; {
+		batches, err := p.replica.Read(ctx, next, s.endBase)
 		if err != nil || len(batches) == 0 {
 			return err
 		}
@@ -227,39 +249,45 @@ func (r *reupload) fill(ctx context.Context, s *Sink) error {
 
 // finish completes r.added, the items that replace the old one. It adds a placeholder for unrecovered offsets and, if
 // the old item was a manifest object, writes the entries to new leaves.
-func (r *reupload) finish(ctx context.Context) error {
-	if r.added[0].Summary().BaseOffset > r.old.BaseOffset {
-		placeholder, err := r.placeholder(ctx)
-		if err != nil {
-			return err
-		}
-		r.added = slices.Insert(r.added, 0, command.Item(placeholder))
+func (r *reupload) finish(ctx context.Context) (whole bool, err error) {
+	slices.SortFunc(r.added, func(a, b command.Item) int {
+		return cmp.Compare(a.Summary().BaseOffset, b.Summary().BaseOffset)
+	})
+	at, base, end := 0, r.old.BaseOffset, r.old.EndOffset // the portions leave at most one gap
+	for ; at < len(r.added) && r.added[at].Summary().BaseOffset == base; at++ {
+		base = r.added[at].Summary().EndOffset
 	}
-	if rest, isSegment := r.Old.(command.SegmentEntry); isSegment {
-		if r.old.EndOffset < rest.EndOffset { // only a placeholder is uploaded without its end
-			if rest.BaseOffset = r.old.EndOffset; rest.MaxTimestampOffset >= 0 {
-				rest.MaxTimestampOffset = max(rest.MaxTimestampOffset, rest.BaseOffset)
-			}
-			r.added = append(r.added, rest)
+	if at < len(r.added) {
+		end = r.added[at].Summary().BaseOffset
+	}
+	if whole = base == end; !whole {
+		placeholder, err := r.placeholder(ctx, base, end)
+		if err != nil {
+			return false, err
 		}
-		return nil
+		r.added = slices.Insert(r.added, at, command.Item(placeholder))
+	}
+	if _, isSegment := r.Old.(command.SegmentEntry); isSegment {
+		return whole, nil
 	}
 	var leaves []command.Item
 	for entries := range slices.Chunk(r.added, manifest.DefaultShape().Leaf) {
 		leaf, err := r.seal(ctx, entries)
 		if err != nil {
-			return err
+			return false, err
 		}
 		leaves = append(leaves, leaf)
 	}
 	r.added = leaves
-	return nil
+	return whole, nil
 }
 
-// placeholder returns an entry without an object for the offsets that no replica has.
-func (r *reupload) placeholder(ctx context.Context) (command.SegmentEntry, error) {
+// placeholder returns an entry without an object for the offsets [base, end).
+func (r *reupload) placeholder(ctx context.Context, base, end int64) (command.SegmentEntry, error) {
 	l, old, missing := r.log, r.Old.Summary(), r.old
-	missing.EndOffset, missing.MaxTimestampOffset = r.From, min(old.MaxTimestampOffset, r.From-1)
+	if missing.BaseOffset, missing.EndOffset = base, end; old.MaxTimestampOffset >= 0 {
+		missing.MaxTimestampOffset = min(max(old.MaxTimestampOffset, base), end-1)
+	}
 	missing.TailBytes, missing.ObjectBytes = command.PlaceholderBytes, command.PlaceholderBytes
 	if r.Keep { // the largest timestamp stays too, so that retention does not delete the kept object early
 		if missing.UploadID = old.UploadID; !old.IsPlaceholder() {
