@@ -28,6 +28,7 @@ func (s *Store) handleCall(ctx context.Context, from peer.Identity, kind byte, r
 		if !s.leads.Load() {
 			return nil, ErrNotLeader
 		}
+		s.stopIfOlder(ctx, from, said.features)
 		return s.members.report(from, said).encode(), nil
 	case callPropose:
 		index, outcome := s.proposeFor(ctx, request)

@@ -33,8 +33,12 @@ func (s *Store) Prepare(ctx context.Context, cmd command.Command) error {
 // Releases is what a node knows about the releases that the other nodes run.
 type Releases struct {
 	Leader kafka.BrokerID // the quorum leader, or kafka.NoBroker
-	// OlderLeader is true if another node leads and does not offer a level above feature.Lowest.
+	// OlderLeader is true if another node leads and does not offer a level above feature.Lowest. Its release is unknown,
+	// because those releases offer their firn.initial.version.
 	OlderLeader bool
+	// Stale lists, in order, this node and the fenced brokers if their registrations lack feature.Lowest. They keep an
+	// older leader from raising the level. It is set only with OlderLeader.
+	Stale []kafka.BrokerID
 	// Older lists, in order, the running nodes that do not support feature.Lowest. Only the leader's list is complete.
 	Older []kafka.BrokerID
 
@@ -73,15 +77,16 @@ func (s *Store) releasesAsFollower(ctx context.Context) Releases {
 	if known.OlderLeader = err == nil && said.level <= feature.Lowest; !known.OlderLeader {
 		return known
 	}
-	img := s.Latest()
-	if _, registered := img.Broker(leader.ID); !registered && said.level < feature.Lowest {
-		known.Older = append(known.Older, leader.ID)
-	}
-	for _, broker := range img.Brokers {
-		if broker.ID != s.options.NodeID && !broker.Fenced && highestLevel(broker.Features) < feature.Lowest {
+	for _, broker := range s.Latest().Brokers {
+		switch {
+		case highestLevel(broker.Features) >= feature.Lowest:
+		case broker.ID == s.options.NodeID || broker.Fenced:
+			known.Stale = append(known.Stale, broker.ID)
+		default:
 			known.Older = append(known.Older, broker.ID)
 		}
 	}
+	slices.Sort(known.Stale)
 	slices.Sort(known.Older)
 	return known
 }
@@ -115,6 +120,21 @@ func (s *Store) YieldToOlder() {
 		}
 		s.options.Logger.Warn("failed to transfer leadership of the metadata quorum", "to", voter.ID, "err", err)
 	}
+}
+
+// StopOlder returns a command that changes nothing, and that no release before 0.7 can decode. The state machine of
+// such a node stops at it, and so does the node. Nothing else stops a dedicated controller, which has no registration.
+func StopOlder() command.Command { return command.ForgetPredecessor{} }
+
+// stopIfOlder appends StopOlder if a node replicates the log at feature.Lowest or above, and does not support it. That
+// node may have received a snapshot instead of the upgrade's own StopOlder.
+func (s *Store) stopIfOlder(ctx context.Context, from peer.Identity, features []command.FeatureRange) {
+	if highestLevel(features) >= feature.Lowest || !s.Latest().Supports(feature.Lowest) ||
+		!s.members.follows(from.Directory) {
+		return
+	}
+	s.options.Logger.Warn("stopping a node that runs a release before 0.7; start it with this release", "node", from.Node)
+	_ = s.append(ctx, StopOlder()) // after a failure, the node reports again
 }
 
 // hear records an RPC, such as a heartbeat, that arrives while the metadata is outdated.

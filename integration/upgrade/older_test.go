@@ -141,14 +141,7 @@ func TestAnOlderNodeThatReturnsAfterTheRaiseStopsWithoutDamage(t *testing.T) {
 			} else {
 				must(t, syscall.Kill(f.nodes[2].PID, syscall.SIGCONT))
 			}
-			select {
-			case <-f.nodes[2].Done():
-			case <-time.After(patience):
-				t.Fatal("the older node still runs")
-			}
-			if said := f.nodes[2].Tail(); !strings.Contains(said, feature.Name) || strings.Contains(said, "goroutine ") {
-				t.Errorf("the older node has ended with:\n%s", said)
-			}
+			f.expectStopped(3)
 
 			f.start(f.today, 3)
 			l.expectServingAt(feature.Lowest)
@@ -156,6 +149,43 @@ func TestAnOlderNodeThatReturnsAfterTheRaiseStopsWithoutDamage(t *testing.T) {
 			l.command(f.today, "", "tier verify --depth data")
 			l.end()
 		})
+	}
+}
+
+func TestAnOlderDedicatedControllerStopsAndVotesAgainWithThisRelease(t *testing.T) {
+	f := newFleetOf(t, 4)
+	f.dedicate([]int{2, 3, 4})
+	f.start(*olderBinary, 1, 2, 3, 4)
+	l := startLoad(t, 1, f.address(1))
+	l.awaitVoters(3)
+	f.stop(1)
+	f.stopTogether(2, 3, 4)
+	f.start(f.today, 1, 2, 3)
+	for range 2 { // the second time, it has applied the upgrade's entries
+		must(t, f.spawn(4, *olderBinary))
+		f.expectStopped(4)
+		f.start(f.today, 4)
+		f.stop(4)
+	}
+	f.start(f.today, 4)
+	f.stop(2)
+	l.create("with-its-vote")
+	l.expectServingAt(feature.Lowest)
+	l.end()
+}
+
+// expectStopped waits until an older node has ended, at an entry of the metadata log or after a rejected heartbeat.
+func (f *fleet) expectStopped(id int) {
+	f.t.Helper()
+	select {
+	case <-f.nodes[id-1].Done():
+	case <-time.After(patience):
+		f.t.Fatal("the older node still runs")
+	}
+	said := f.nodes[id-1].Tail()
+	explains := strings.Contains(said, "is not supported by release 0.6") || strings.Contains(said, feature.Name)
+	if !explains || strings.Contains(said, "goroutine ") {
+		f.t.Errorf("the older node has ended with:\n%s", said)
 	}
 }
 

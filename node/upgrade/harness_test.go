@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -24,7 +25,8 @@ import (
 
 const session = 9 * time.Second
 
-// A release is simulated by the highest level that its store reports. Only this one runs the upgrade.
+// A release is simulated by the highest level that its store reports. Only this one runs the upgrade. Older ones stop
+// at a command of level 11.
 const (
 	older    = feature.Lowest - 1
 	previous = feature.Lowest
@@ -44,6 +46,45 @@ type node struct {
 	disk     *vfs.MemFS
 	stop     func()
 	upgraded chan error // receives the result of Run
+
+	ended    atomic.Bool   // an older release has met a command that it cannot decode
+	sawRaise atomic.Bool   // an older release has applied the raise before that
+	freeze   chan struct{} // a send stops Run at its next log line, for the time of frozenFor
+}
+
+const frozenFor = session + 2*time.Second
+
+// hook is a log handler that passes every record to a function.
+type hook func(slog.Record)
+
+func (hook) Enabled(context.Context, slog.Level) bool        { return true }
+func (h hook) Handle(_ context.Context, r slog.Record) error { h(r); return nil }
+func (h hook) WithAttrs([]slog.Attr) slog.Handler            { return h }
+func (h hook) WithGroup(string) slog.Handler                 { return h }
+
+// applyAsOlder calls end when the store applies a command that releases before 0.7 lack.
+func (n *node) applyAsOlder(end func()) hook {
+	return func(r slog.Record) {
+		r.Attrs(func(attr slog.Attr) bool {
+			applied, _ := attr.Value.Any().(metastore.AppliedCommand)
+			switch cmd := applied.Command.(type) {
+			case command.Inherit, command.ForgetPredecessor:
+				n.ended.Store(true)
+				end()
+			case command.SetFeatureLevel:
+				n.sawRaise.Store(cmd.Level >= feature.Lowest && !n.ended.Load())
+			}
+			return true
+		})
+	}
+}
+
+func (n *node) freezeIfAsked(slog.Record) {
+	select {
+	case <-n.freeze:
+		time.Sleep(frozenFor)
+	default:
+	}
 }
 
 // inCluster runs a test on a cluster that an older release has created at a level, and still runs.
@@ -81,7 +122,7 @@ func (c *cluster) propose(id kafka.BrokerID, cmd command.Command) {
 func (c *cluster) start(release int16, ids ...kafka.BrokerID) {
 	c.stop(ids...)
 	for _, id := range ids {
-		n := &node{disk: vfs.NewMem(), upgraded: make(chan error, 1)}
+		n := &node{disk: vfs.NewMem(), upgraded: make(chan error, 1), freeze: make(chan struct{})}
 		if before := c.nodes[id]; before != nil {
 			n.disk = before.disk
 		}
@@ -96,6 +137,10 @@ func (c *cluster) run(n *node, id kafka.BrokerID, release int16) {
 	if len(c.nodes) == 1 { // the founder's first start
 		peers.InitialLevel = c.level
 	}
+	ctx, cancel := context.WithCancel(context.Background())
+	if release <= older {
+		logger = slog.New(n.applyAsOlder(cancel))
+	}
 	if release == this {
 		peers.LowestLevel = feature.Lowest
 	}
@@ -108,12 +153,11 @@ func (c *cluster) run(n *node, id kafka.BrokerID, release int16) {
 	c.check(err)
 	n.Store, err = metastore.Open(metastore.Options{FS: n.disk, Dir: "raft", NodeID: id, State: db, Logger: logger, Cluster: peers})
 	c.check(err)
-	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	var failure error
 	running.Go(func() { failure = n.Store.Run(ctx) })
 	if release == this {
-		running.Go(func() { n.upgraded <- Run(ctx, n.Store, session, logger) })
+		running.Go(func() { n.upgraded <- Run(ctx, n.Store, session, slog.New(hook(n.freezeIfAsked))) })
 	}
 	n.stop = sync.OnceFunc(func() {
 		cancel()

@@ -7,6 +7,7 @@ import (
 
 	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/settings"
+	"github.com/firnlog/firn/metastore"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 )
@@ -65,12 +66,16 @@ func Apply(img *image.Image, logger *slog.Logger, commit func(command.Command) e
 			}
 		}
 		// Log first: after a crash that follows the commit, the replaced values would be unknown.
-		logger.Warn("the upgrade sets unlimited retention for a topic whose uploads were always paused, because "+
-			"retention never applied to it and would now delete its records; set retention.ms if you want that",
+		logger.Warn("the upgrade sets unlimited retention for a topic with paused uploads, because retention has skipped "+
+			"its partitions that never uploaded, and would now delete their records; set retention.ms if you want that",
 			"topic", cmd.Name, "replaced", strings.Join(replaced, " "))
 		if err := commit(cmd); err != nil {
 			return err
 		}
+	}
+	// An older node that returns must stop before the raise, which it would apply differently.
+	if err := commit(metastore.StopOlder()); err != nil {
+		return err
 	}
 	return commit(command.SetFeatureLevel{Name: feature.Name, Level: feature.Lowest})
 }

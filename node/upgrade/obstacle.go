@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/firnlog/firn/internal/feature"
+	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
@@ -16,24 +17,33 @@ func obstacle(img *image.Image, nodes metastore.Releases, session time.Duration)
 	var cause string
 	switch leads := nodes.Term != 0; {
 	case len(nodes.Older) > 0:
-		who := fmt.Sprintf("node %d runs", nodes.Older[0])
-		if len(nodes.Older) > 1 {
-			who = "nodes " + strings.ReplaceAll(strings.Trim(fmt.Sprint(nodes.Older), "[]"), " ", ", ") + " run"
-		}
-		cause = who + " a release before 0.7: stop all nodes and start them with this release, or start this node with " +
-			"its previous release again"
+		cause = subject(nodes.Older, "runs", "run") + " a release before 0.7: stop all nodes and start them with this " +
+			"release, or start this node with its previous release again"
 	case leads && (nodes.Single || nodes.LedFor >= session):
 		return ""
 	case leads:
 		cause = fmt.Sprintf("this node raises it after %v without contact from a release before 0.7", session)
+	case len(nodes.Stale) > 0:
+		cause = fmt.Sprintf("node %d leads the metadata quorum with an earlier release, and %s registered with a release "+
+			"before 0.7: stop all nodes and start them with this release, or first run 0.7 on all nodes, including this one",
+			nodes.Leader, subject(nodes.Stale, "is", "are"))
 	case nodes.OlderLeader:
-		cause = fmt.Sprintf("node %d leads the metadata quorum with release 0.7: %srun `%s`, or stop all nodes and start "+
-			"them with this release", nodes.Leader, pausedAdvice(img), command.RaiseCommand(feature.Lowest))
+		cause = fmt.Sprintf("node %d leads the metadata quorum with an earlier release: stop all nodes and start them with "+
+			"this release; or, if it runs 0.7, %srun `%s`",
+			nodes.Leader, pausedAdvice(img), command.RaiseCommand(feature.Lowest))
 	default:
 		cause = "the leader of the metadata quorum raises it once no release before 0.7 runs; see the leader's log"
 	}
 	return fmt.Sprintf("the cluster is at feature level %d, and this release needs level %d: %s",
 		img.FeatureLevel(feature.Name), feature.Lowest, cause)
+}
+
+// subject returns the start of a sentence about nodes, with the singular or plural form of its verb.
+func subject(nodes []kafka.BrokerID, singular, plural string) string {
+	if len(nodes) == 1 {
+		return fmt.Sprintf("node %d %s", nodes[0], singular)
+	}
+	return "nodes " + strings.ReplaceAll(strings.Trim(fmt.Sprint(nodes), "[]"), " ", ", ") + " " + plural
 }
 
 // pausedAdvice returns the manual form of the migrations, which a leader of release 0.7 does not run.
@@ -45,6 +55,6 @@ func pausedAdvice(img *image.Image) string {
 	if len(topics) == 0 {
 		return ""
 	}
-	return "to keep the records of the topics whose uploads were always paused (" + strings.Join(topics, ", ") +
-		"), set their retention.ms and retention.bytes to -1 and their local.retention.* to -2, then "
+	return "set retention.ms and retention.bytes to -1 and local.retention.* to -2 to keep the records of the paused " +
+		"topics with partitions that never uploaded (" + strings.Join(topics, ", ") + "), then "
 }

@@ -29,11 +29,14 @@ func Run(ctx context.Context, store *metastore.Store, session time.Duration, log
 	defer store.SetWaits("")
 	var logged string
 	var loggedAt time.Time
+	var polls polls
 	for {
 		if err := store.WaitReady(ctx); err != nil || store.Image().Supports(feature.Lowest) {
 			return err
 		}
-		reason, err := attempt(ctx, store, session, logger)
+		nodes := store.Releases(ctx, session)
+		nodes.LedFor = min(nodes.LedFor, polls.note(session))
+		reason, err := attempt(ctx, store, nodes, session, logger)
 		switch {
 		case errors.Is(err, metastore.ErrNotLeader), errors.Is(err, metastore.ErrUnknownOutcome):
 			reason = logged // the next leader continues
@@ -52,9 +55,24 @@ func Run(ctx context.Context, store *metastore.Store, session time.Duration, log
 	}
 }
 
+// polls measures how long the process has run without a pause. While it is paused, every other node seems silent.
+type polls struct{ first, last time.Time }
+
+// note records a poll, and returns the time since the last gap between two polls that took a third of a session.
+func (p *polls) note(session time.Duration) time.Duration {
+	now := time.Now()
+	if now.Sub(p.last) > pollInterval+session/3 {
+		p.first = now
+	}
+	p.last = now
+	return now.Sub(p.first)
+}
+
 // attempt raises the level, or returns why this node must wait.
-func attempt(ctx context.Context, store *metastore.Store, session time.Duration, logger *slog.Logger) (string, error) {
-	nodes, img := store.Releases(ctx, session), store.Image()
+func attempt(
+	ctx context.Context, store *metastore.Store, nodes metastore.Releases, session time.Duration, logger *slog.Logger,
+) (string, error) {
+	img := store.Image()
 	if img.Supports(feature.Lowest) {
 		return "", nil
 	}

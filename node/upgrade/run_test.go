@@ -135,7 +135,7 @@ func TestUnderALeaderOfThePreviousReleaseTheOperatorRaisesTheLevel(t *testing.T)
 		waiting := leader%3 + 1
 		c.start(this, waiting)
 		time.Sleep(time.Minute)
-		c.expectWaiting(waiting, fmt.Sprintf("node %d leads", leader), "always paused (paused)", command.RaiseCommand(feature.Lowest))
+		c.expectWaiting(waiting, fmt.Sprintf("node %d leads", leader), "never uploaded (paused)", command.RaiseCommand(feature.Lowest))
 		c.propose(leader, command.SetFeatureLevel{Name: feature.Name, Level: feature.Lowest})
 		time.Sleep(time.Second)
 		c.expectUpgraded(waiting)
