@@ -210,7 +210,7 @@ func TestFeatureLevelAllowsDowngradesUntilRaised(t *testing.T) {
 		load.During("t", func() { c.Stop(3) })
 		c.Members[3].Features = nil
 		c.Start(3)
-		c.ExpectFailedStart(3, fmt.Sprintf("uses level %d of firn.version", testbed.NextLevel), fmt.Sprint("supports 0 to ", testbed.NewestLevel))
+		c.ExpectFailedStart(3, fmt.Sprintf("at level %d of firn.version", testbed.NextLevel), fmt.Sprint("supports only up to ", testbed.NewestLevel))
 		c.Members[3].Features = nextRelease()
 		load.During("t", func() { c.Begin(3) })
 		stop()
@@ -218,6 +218,25 @@ func TestFeatureLevelAllowsDowngradesUntilRaised(t *testing.T) {
 		load.Ledger.Check(t, 0, records)
 		testbed.ExpectOnceInOrder(t, records, load.Sent)
 		c.ExpectSameLogs("t", 1)
+	})
+}
+
+func TestFeatureLevelStopsADedicatedControllerThatLacksIt(t *testing.T) {
+	testbed.InCluster(t, 3, 3, nil, func(c *testbed.Cluster) {
+		c.ControllersOnly([]int{1, 2, 3}, 4)
+		for id := 1; id <= 4; id++ {
+			c.Member(id).Features = nextRelease()
+		}
+		c.BeginAt(testbed.NextLevel, 1, 2, 3, 4)
+		c.Stop(3)
+		c.Members[3].Features = nil
+		c.Start(3)
+		c.ExpectFailedStart(3, fmt.Sprintf("at level %d of firn.version", testbed.NextLevel), "run a newer release")
+		c.Members[3].Features = nextRelease()
+		c.Begin(3)
+		c.Stop(1) // the majority now needs the vote of node 3
+		c.Sleep(10 * time.Second)
+		c.Create(4, "events")
 	})
 }
 

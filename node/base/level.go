@@ -29,6 +29,17 @@ func (m *Metadata) checkLevel() error {
 	return nil
 }
 
+// checkRestorable keeps a restore from upgrading an existing node. The restore may still be refused, and must then
+// leave the node as it was.
+func (m *Metadata) checkRestorable() error {
+	if level := m.Meta.Image().FeatureLevel(feature.Name); m.Restoring && level < feature.Lowest {
+		return fmt.Errorf("this node is at feature level %d, and release %s adds topics only from level %d: first "+
+			"upgrade the node by starting it once with `firn serve`, which cannot be undone, or restore with its own release",
+			level, buildinfo.Release, feature.Lowest)
+	}
+	return nil
+}
+
 // checkInitialLevel rejects a firn.initial.version at which no cluster can start. The setting has no effect on a node
 // that has metadata, or in a restore, so a value that is left from an older release causes only a warning there.
 func (o Options) checkInitialLevel() error {

@@ -140,10 +140,8 @@ func OpenMetadata(ctx context.Context, parts *lifecycle.Parts, options Options) 
 	if err := m.await(ctx); err != nil {
 		return nil, err
 	}
-	if cluster == nil { // otherwise the controller rejects this node
-		if err := m.checkLevel(); err != nil {
-			return nil, err
-		}
+	if err := m.checkLevel(); err != nil {
+		return nil, err
 	}
 	if err := m.claim(ctx); err != nil {
 		return nil, err
@@ -205,6 +203,9 @@ func (m *Metadata) await(ctx context.Context) error {
 	m.current.Store(true)
 	if m.Meta.Image().ClusterID.IsZero() {
 		return nil // claim creates the cluster
+	}
+	if err := m.checkRestorable(); err != nil {
+		return err
 	}
 	return upgrade.Run(ctx, m.Meta, m.Config.Quorum.SessionTimeout, m.Logger)
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"log/slog"
 	"path"
 
 	"github.com/firnlog/firn/broker/storage"
@@ -17,8 +18,9 @@ import (
 )
 
 // OpenRecovery opens the metadata of a stopped node for a quorum recovery, and upgrades it. Like the recovery's other
-// changes, the upgrade is written only by Commit. Otherwise the node's next start repeats it.
-func OpenRecovery(parts *lifecycle.Parts, options Options) (*metastore.Recovery, error) {
+// changes, the upgrade is written only by Commit. Otherwise the node's next start repeats it. The migrations are logged
+// to migrations.
+func OpenRecovery(parts *lifecycle.Parts, options Options, migrations *slog.Logger) (*metastore.Recovery, error) {
 	m, cfg := &Metadata{Options: options}, &options.Config
 	meta, err := storage.ReadMetaProperties(options.FS, cfg.MetadataDir)
 	switch {
@@ -55,7 +57,7 @@ func OpenRecovery(parts *lifecycle.Parts, options Options) (*metastore.Recovery,
 		return nil, err
 	}
 	parts.OnClose("the metadata store", recovery.Close)
-	if err := upgrade.Apply(recovery.Image(), options.Logger, recovery.Prepare); err != nil {
+	if err := upgrade.Apply(recovery.Image(), migrations, recovery.Prepare); err != nil {
 		return nil, fmt.Errorf("upgrade the metadata: %w", err)
 	}
 	return recovery, nil

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -68,7 +69,7 @@ func Adopt(ctx context.Context, cfg config.Config, deps node.Dependencies, optio
 	if !options.TakeBack.IsZero() {
 		return takeBack(ctx, parts, cfg, deps, options)
 	}
-	metadata, err := base.OpenRecovery(parts, files)
+	metadata, err := base.OpenRecovery(parts, files, slog.New(slog.DiscardHandler)) // the upgrade is never written
 	if err != nil {
 		return nil, err
 	}

@@ -9,7 +9,7 @@ import (
 )
 
 // keptPausedText explains the result of keepPaused to the operator.
-const keptPausedText = "their uploads were always paused, so retention never applied to them"
+const keptPausedText = "their uploads are paused, and retention has skipped their partitions that never uploaded"
 
 // keepPaused applies the upgrade's migration (upgrade.KeepPaused) to the topics of a plan, whose settings must be those
 // of its checkpoint. It returns the names of the topics that now have unlimited retention.

@@ -13,6 +13,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/firnlog/firn/internal/buildinfo"
+	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore"
 	"github.com/firnlog/firn/metastore/command"
@@ -136,7 +137,7 @@ func Recover(ctx context.Context, cfg config.Config, deps node.Dependencies, opt
 	files.Registerer = prometheus.NewRegistry() // these metrics are not served
 	parts := lifecycle.New(files.Logger)
 	defer func() { err = errors.Join(err, parts.Stop(context.WithoutCancel(ctx))) }()
-	left, err := base.OpenRecovery(parts, files)
+	left, err := base.OpenRecovery(parts, files, files.Logger)
 	if err != nil {
 		return nil, err
 	}
@@ -335,6 +336,10 @@ func (c *recovery) take(known int16) error {
 			"with a newer release", c.level, buildinfo.Release, known)
 	}
 	c.report.Warnings, c.report.Damaged = append(c.report.Warnings, c.found.Warnings...), c.found.Damaged
+	if stored := c.left.StoredLevel; stored < feature.Lowest {
+		c.report.warn("The recovery raises the feature level from %d to %d, which cannot be undone. Releases before 0.7 "+
+			"cannot run the recovered cluster: start all its nodes with this release.", stored, max(c.level, feature.Lowest))
+	}
 	if c.found.Newer {
 		c.report.CheckpointAt = timeText(c.found.Checkpoint.WrittenAt)
 		if names := keepPaused(&c.found.Plan); len(names) > 0 {
