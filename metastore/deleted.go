@@ -25,6 +25,9 @@ func (t *transition) applyDeleted(cmd command.Command) error {
 		return t.undoDeletion(cmd)
 	case command.DropDeleted:
 		return t.dropDeleted(cmd)
+	case command.SaveOutcome:
+		t.saveOutcome(cmd)
+		return nil
 	case command.Inherit:
 		t.inherit(cmd)
 		return nil
@@ -133,6 +136,7 @@ func (t *transition) storeDeleted(deleted *image.DeletedTopic, elapsedMs int64) 
 func (t *transition) forgetDeleted(id kafka.TopicID) {
 	t.batch.Delete(state.SpaceTier, topicKey(keyUndo, id))
 	t.batch.DeleteRange(state.SpaceTier, state.Prefix(topicKey(keyLastUpload, id)))
+	t.batch.DeleteRange(state.SpaceTier, state.Prefix(topicKey(keyOutcome, id)))
 	t.image = t.image.WithoutDeleted(id)
 	t.delta.DeletedChanged = append(t.delta.DeletedChanged, id)
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// encodeUndo encodes the fields of deleted other than Topic and Uploads, which are stored separately.
+// encodeUndo encodes the fields of deleted other than Topic, Uploads and Outcomes, which are stored separately.
 func encodeUndo(deleted *image.DeletedTopic) []byte {
 	dst := binary.AppendUvarint([]byte{recordVersion}, deleted.Index)
 	for _, ms := range []int64{
@@ -80,6 +80,9 @@ func (l *loader) loadDeleted(topics map[kafka.TopicID]*image.Topic) error {
 		})
 		if err == nil && len(deleted.Uploads) != len(deleted.Topic.Partitions) {
 			err = fmt.Errorf("the deleted topic %s in the state database lacks the state of a last upload", id)
+		}
+		if err == nil {
+			err = l.loadOutcomes(deleted)
 		}
 		l.image = l.image.WithDeleted(deleted)
 		return err

@@ -35,6 +35,7 @@ import (
 //	'd' topic                            deleted topic with objects to be collected
 //	'u' topic                            deleted topic that can be brought back; it keeps all its other keys
 //	'f' topic partition(4)               state of a deleted partition's last upload
+//	'm' topic producer(8)                outcome of a transaction, for the last uploads of a deleted topic
 //	'o' topic group                      offsets that a group had committed to a deleted topic
 //	'e' topic                            time and end offsets of the topic's last undo
 //	'G' cluster group topic              offsets that a group has committed at an attached cluster
@@ -69,6 +70,7 @@ const (
 	keyDeletedTopic = 'd'
 	keyUndo         = 'u'
 	keyLastUpload   = 'f'
+	keyOutcome      = 'm'
 	keySavedOffsets = 'o'
 	keyUndoEnds     = 'e'
 	keySourceGroup  = 'G'

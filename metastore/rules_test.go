@@ -35,7 +35,7 @@ func topicCommands() map[string][]command.Command {
 			command.HideRecords{Partition: tp}, command.ShowRecords{TopicID: topic}, command.DropRecords{TopicID: topic},
 			command.ExpireHidden{Partition: tp}, command.ClampHidden{Partition: tp}, command.DelayCleaner{Partition: tp},
 			command.CommitLastUpload{Partition: tp}, command.DropDeleted{ID: topic}, command.SaveOffsets{TopicID: topic},
-			command.UndoDeletion{ID: topic, Name: "t", Partitions: one, AcceptLoss: true},
+			command.UndoDeletion{ID: topic, Name: "t", Partitions: one, AcceptLoss: true}, command.SaveOutcome{TopicID: topic},
 			command.StartErasure{Erasure: image.Erasure{ID: id("e"), TopicID: topic, Partitions: make([]image.ErasedPartition, 1)}},
 			command.ReplaceErased{Replace: command.ReplaceRange{Partition: tp}}, command.ErasureProgress{},
 			command.ReportErasure{}, command.AdvanceErasure{}, command.ConfirmTable{},

@@ -57,7 +57,7 @@ func (t *transition) apply(cmd command.Command) (result any, rejection error) {
 	case command.ChangeLink, command.FollowLink, command.RaiseLeaderEpochs:
 		return t.applyLink(cmd)
 	case command.CommitLastUpload, command.UndoDeletion, command.DropDeleted, command.SaveOffsets, command.Inherit,
-		command.ForgetPredecessor:
+		command.ForgetPredecessor, command.SaveOutcome:
 		return nil, t.applyDeleted(cmd)
 	case command.RecordLogStart:
 		return nil, t.recordLogStart(cmd)

@@ -27,7 +27,8 @@ func (h *Handlers) listTransactions(req *wire.Request, request *kmsg.ListTransac
 			return rejected(req, request, err)
 		}
 		return later(req, func(ctx context.Context) kmsg.Response {
-			return wire.NewInquiryResponse(h.options.Transactions.Inquire(ctx, journals, request.ProducerIDFilters))
+			return wire.NewInquiryResponse(
+				h.options.Transactions.Inquire(ctx, journals, request.ProducerIDFilters, wire.InquiringPartition(request)))
 		})
 	}
 	return later(req, func(ctx context.Context) kmsg.Response {

@@ -181,7 +181,7 @@ func TestOnlyABrokerFetchesAsAFollower(t *testing.T) {
 		}
 		request.ReplicaState.ID = -1
 		n.as("broker").expect(request, 29) // as a consumer it needs Read, also in that session
-		inquiry := wire.NewInquiry(map[int32]kafka.LeaderEpoch{0: 0}, nil)
+		inquiry := wire.NewInquiry(map[int32]kafka.LeaderEpoch{0: 0}, nil, kafka.TopicPartition{})
 		n.as("alice").expect(inquiry, 31)
 		if got := apitest.Denials(ask[kmsg.Response](n.as("broker"), inquiry, 2)); len(got) > 0 {
 			t.Errorf("the broker's inquiry: %d", got)

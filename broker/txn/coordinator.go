@@ -48,6 +48,9 @@ type Marker struct {
 	Imported bool
 }
 
+// BumpsEpoch reports whether the marker's producer epoch is one above that of the transaction's records.
+func (m *Marker) BumpsEpoch() bool { return m.Version >= versionEpochBump }
+
 // Markers writes the markers of a transaction to their partitions.
 type Markers interface {
 	// Write returns when each marker is committed or has failed, with an error or nil for each. UNKNOWN_TOPIC_OR_PARTITION

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/firnlog/firn/broker/coordinator"
 	"github.com/firnlog/firn/broker/record"
@@ -18,8 +19,11 @@ type Journals map[int32]kafka.LeaderEpoch
 
 // Inquire returns the encoded state of each transactional id in the given journals whose producer id is in producers.
 // To guarantee a complete result, it fails unless this broker serves every one of the journals in exactly the given
-// leader epoch.
-func (c *Coordinator) Inquire(ctx context.Context, journals Journals, producers []int64) ([][]byte, error) {
+// leader epoch. Unless deleted is zero, the ongoing transactions of those producers that include this partition time
+// out within deletedTimeout.
+func (c *Coordinator) Inquire(ctx context.Context, journals Journals, producers []int64, deleted kafka.TopicPartition) (
+	[][]byte, error,
+) {
 	shards, _ := c.runtime.Shards()
 	shards = slices.DeleteFunc(shards, func(shard *coordinator.Shard) bool {
 		epoch, asked := journals[shard.Partition()]
@@ -44,9 +48,27 @@ func (c *Coordinator) Inquire(ctx context.Context, journals Journals, producers 
 		}
 		for i := range listed {
 			records = append(records, encodeValue(listed[i].Transaction))
+			if listed[i].has(deleted) { // if the shard has stopped serving, the next inquiry reaches its successor
+				_ = whileServing(shard, func(r *registry) { r.hurry(listed[i].TransactionalID, deleted) })
+			}
 		}
 	}
 	return records, nil
+}
+
+// deletedTimeout is the time that an ongoing transaction has left once the last upload of a deleted partition waits for
+// it. Most transactions end sooner, and an undo waits longer than this for the upload.
+const deletedTimeout = 5 * time.Second
+
+// hurry shortens the timeout of an ongoing transaction that includes a deleted partition.
+func (r *registry) hurry(id string, deleted kafka.TopicPartition) {
+	deadline := time.Now().Add(deletedTimeout)
+	if e, found := r.ids[id]; found && e.State == Ongoing && e.has(deleted) && deadline.Before(e.deadline) {
+		r.options.Logger.Info("shortening the timeout of a transaction that has records in a deleted topic",
+			"transactional_id", id, "partition", deleted.String(), "timeout", deletedTimeout)
+		e.deadline = deadline
+		r.alarm.set(deadline)
+	}
 }
 
 // Findings collects the coordinators' responses to Inquire, by producer id.
@@ -93,6 +115,12 @@ func (f Findings) Committed(producer Producer, tp kafka.TopicPartition, byName b
 		return t.Epoch == producer.Epoch+1
 	}
 	return byName && t.State == PrepareCommit && t.Epoch == producer.Epoch && t.has(tp)
+}
+
+// Ongoing reports whether a transaction that is open in a partition can still be committed.
+func (f Findings) Ongoing(producer Producer, tp kafka.TopicPartition) bool {
+	t := f[producer.ID]
+	return t.State == Ongoing && t.Epoch == producer.Epoch && t.has(tp)
 }
 
 // Aborted reports whether a producer's transaction is known to be aborted, which requires transaction version 2.

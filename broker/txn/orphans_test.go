@@ -41,10 +41,10 @@ func TestOnlyThePresentCoordinatorAnswersAnInquiry(t *testing.T) {
 		b.begin("another")
 		wantError(t, b.join("a", producer), kafka.None)
 		for _, journals := range []Journals{{0: 0}, {0: 2}, {0: 1, 1: 1}} {
-			_, err := b.Inquire(t.Context(), journals, []int64{producer.ID})
+			_, err := b.Inquire(t.Context(), journals, []int64{producer.ID}, kafka.TopicPartition{})
 			wantError(t, err, kafka.NotCoordinator)
 		}
-		records, err := b.Inquire(t.Context(), Journals{0: 1}, []int64{producer.ID})
+		records, err := b.Inquire(t.Context(), Journals{0: 1}, []int64{producer.ID}, kafka.TopicPartition{})
 		wantError(t, err, kafka.None)
 		findings := Findings{}
 		wantError(t, findings.Add(records), kafka.None)

@@ -10,14 +10,18 @@ import (
 
 // An inquiry is a ListTransactions request between brokers about open transactions, with a firn-specific tagged
 // field. In the request, the field lists __transaction_state partitions (journals) as partition and leader epoch, an
-// int32 each. In each response entry, it holds a record value of that topic.
+// int32 each. In each response entry, it holds a record value of that topic. A second field of the request may name
+// a deleted partition, as an int32 and the topic's name.
 const (
+	deletedTag  = 10_001
 	inquiryTag  = 10_000
 	journalSize = 8
 )
 
 // NewInquiry builds a request for the state of some producer ids in the given __transaction_state partitions.
-func NewInquiry(journals map[int32]kafka.LeaderEpoch, producers []int64) *kmsg.ListTransactionsRequest {
+// deleted is the deleted partition that waits for their transactions, or zero.
+func NewInquiry(journals map[int32]kafka.LeaderEpoch, producers []int64, deleted kafka.TopicPartition,
+) *kmsg.ListTransactionsRequest {
 	var field []byte
 	for partition, epoch := range journals {
 		field = binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint32(field, uint32(partition)), uint32(epoch))
@@ -25,7 +29,20 @@ func NewInquiry(journals map[int32]kafka.LeaderEpoch, producers []int64) *kmsg.L
 	request := kmsg.NewPtrListTransactionsRequest()
 	request.ProducerIDFilters = producers
 	request.UnknownTags.Set(inquiryTag, field)
+	if deleted.Topic != "" {
+		partition := binary.BigEndian.AppendUint32(nil, uint32(deleted.Partition))
+		request.UnknownTags.Set(deletedTag, append(partition, deleted.Topic...))
+	}
 	return request
+}
+
+// InquiringPartition returns the deleted partition of a request that NewInquiry has built, or zero.
+func InquiringPartition(request *kmsg.ListTransactionsRequest) kafka.TopicPartition {
+	field := kafka.Tagged(&request.UnknownTags, deletedTag)
+	if len(field) < 4 {
+		return kafka.TopicPartition{}
+	}
+	return kafka.TopicPartition{Topic: string(field[4:]), Partition: int32(binary.BigEndian.Uint32(field))}
 }
 
 // InquiredJournals returns the __transaction_state partitions and leader epochs of a request that NewInquiry has built.

@@ -15,6 +15,8 @@ const (
 	HiddenForTables = 12
 	// An unclean election after the loss of a disk sets a ceiling, so that no offset is reused.
 	ElectionCeilings = 12
+	// The metadata keeps the outcomes of transactions for the last uploads of a deleted topic.
+	SavedOutcomes = 12
 	// The state database has a key that a single node of an older release rejects.
 	LevelGuard = 12
 	// The key list of an erasure by offset has fingerprints of its records, which select among a table's rows.

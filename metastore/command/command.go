@@ -57,6 +57,7 @@ const (
 	TypeUndoDeletion        Type = 46
 	TypeDropDeleted         Type = 47
 	TypeSaveOffsets         Type = 48
+	TypeSaveOutcome         Type = 53
 	TypeAttach              Type = 60
 	TypeDetach              Type = 61
 	TypeFollowSource        Type = 62
@@ -136,6 +137,7 @@ func typeNames() [TypeRaiseCeiling + 1]string {
 		TypeUndoDeletion:        "undo_deletion",
 		TypeDropDeleted:         "drop_deleted",
 		TypeSaveOffsets:         "save_offsets",
+		TypeSaveOutcome:         "save_outcome",
 		TypeAttach:              "attach",
 		TypeDetach:              "detach",
 		TypeFollowSource:        "follow_source",
@@ -269,7 +271,7 @@ func readBody(kind Type, version uint8, c *Cursor) Command {
 		return readAttachBody(kind, c)
 	case TypeChangeLink, TypeFollowLink, TypeRaiseLeaderEpochs:
 		return readLinkBody(kind, c)
-	case TypeCommitLastUpload, TypeUndoDeletion, TypeDropDeleted, TypeSaveOffsets:
+	case TypeCommitLastUpload, TypeUndoDeletion, TypeDropDeleted, TypeSaveOffsets, TypeSaveOutcome:
 		return readDeletedBody(kind, version, c)
 	case TypeRequestDigests, TypeReportDigests:
 		return readDigestBody(kind, c)

@@ -205,6 +205,8 @@ func readDeletedBody(kind Type, version uint8, c *Cursor) Command {
 		return readUndoDeletion(c, version)
 	case TypeDropDeleted:
 		return DropDeleted{ID: c.UUID(), ElapsedMs: c.Int64(), IfDue: c.Bool()}
+	case TypeSaveOutcome:
+		return SaveOutcome{TopicID: c.UUID(), Deletion: c.Uvarint(), Outcome: c.Outcome()}
 	default:
 		return SaveOffsets{TopicID: c.UUID(), Groups: c.SavedGroups()}
 	}

@@ -39,6 +39,8 @@ func CheckLevel(cmd Command, level int16) error {
 	switch c := cmd.(type) {
 	case RaiseCeiling:
 		needed = feature.ElectionCeilings
+	case SaveOutcome:
+		needed = feature.SavedOutcomes
 	case HideRecords:
 		if c.ForTable {
 			needed = feature.HiddenForTables

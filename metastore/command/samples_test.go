@@ -84,7 +84,8 @@ func sampleDetailedChanges() []PartitionChange {
 func samples() []Command {
 	return slices.Concat(baseSamples(), []Command{sampleSickness()}, hiddenSamples(), deletedSamples(), attachSamples(),
 		erasureSamples(), linkSamples(), digestSamples(), ceilingSamples(),
-		[]Command{sampleRenewal(), sampleLogStart(), sampleGeneration(), sampleCeiling()}, sampleInheritance())
+		[]Command{sampleRenewal(), sampleLogStart(), sampleGeneration(), sampleCeiling(), sampleOutcome()},
+		sampleInheritance())
 }
 
 // baseSamples are the commands of commands.golden, with every field set.

@@ -24,6 +24,8 @@ type DeletedTopic struct {
 	// upload.
 	WaitMs, MinWaitMs, MaxWaitMs int64
 	Kept                         bool // the deletion can be undone indefinitely (firn.remote.delete=false)
+	// Outcomes has the transactions that have ended while a last upload was pending, sorted by producer id.
+	Outcomes []Outcome
 }
 
 // LastUpload is the state of a deleted partition's final upload, which copies to the bucket the records that were only

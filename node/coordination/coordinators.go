@@ -92,7 +92,8 @@ type journals struct {
 func New(options Options) *Coordinators {
 	c := &Coordinators{options: options, leaders: newLeaders(options.Metadata, options.Peers)}
 	c.markers = markers{
-		broker: options.BrokerID, metadata: options.Metadata, partitions: options.Replicas, leaders: c.leaders,
+		broker: options.BrokerID, metadata: options.Metadata, saved: options.Saved, partitions: options.Replicas,
+		leaders: c.leaders,
 	}
 	c.undo = newUndo(options.Saved, options.Recommitted)
 	img := options.Metadata.Image()

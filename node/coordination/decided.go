@@ -3,9 +3,9 @@ package coordination
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 
-	"github.com/firnlog/firn/broker/replica"
 	"github.com/firnlog/firn/broker/txn"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/image"
@@ -18,11 +18,7 @@ import (
 func (c *Coordinators) Decided(ctx context.Context, id kafka.TopicIDPartition, open map[int64]int16) (
 	map[int64]bool, error,
 ) {
-	suspects := map[replica.OpenTransaction]bool{}
-	for producer := range open {
-		suspects[replica.OpenTransaction{ProducerID: producer}] = true
-	}
-	findings, err := c.inquireExcept(ctx, suspects, isLost)
+	findings, err := c.inquireExcept(ctx, inquiry{producers: slices.Collect(maps.Keys(open))}, isLost)
 	if err != nil {
 		return nil, err
 	}

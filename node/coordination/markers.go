@@ -35,6 +35,7 @@ const markersVersion = 2
 type markers struct {
 	broker     kafka.BrokerID // this broker
 	metadata   Metadata
+	saved      SavedOffsets // stores the outcomes for deleted topics
 	partitions markedPartitions
 	leaders    *leaders
 }
@@ -75,6 +76,7 @@ func (m markers) Write(ctx context.Context, list []txn.Marker) []error {
 	}
 	sending.Wait()
 	m.confirmGone(ctx, list, topics, errs)
+	m.saveOutcomes(ctx, list, errs)
 	return errs
 }
 
@@ -169,7 +171,7 @@ func (m markers) confirmGone(ctx context.Context, list []txn.Marker, topics []ka
 				kafka.CoordinatorNotAvailable)
 		case m.exists(list[i].Partition, topics[i]):
 			errs[i] = fmt.Errorf("%s is not known to all brokers yet: %w", list[i].Partition, kafka.NotLeaderOrFollower)
-		case list[i].Type == record.Commit && awaitsLastUpload(m.metadata.Image(), list[i].Partition):
+		case list[i].Type == record.Commit && awaitsLastUpload(m.metadata.Image(), &list[i]):
 			errs[i] = fmt.Errorf("the last records of the deleted partition %s are not uploaded yet: %w", list[i].Partition,
 				kafka.LeaderNotAvailable)
 		}

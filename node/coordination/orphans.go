@@ -62,12 +62,24 @@ func (c *Coordinators) EndOrphans(ctx context.Context) error {
 // inquire asks all transaction coordinators for the state of the suspects' producers. It first waits for the newest
 // metadata, because a former coordinator would not know about recent transactions.
 func (c *Coordinators) inquire(ctx context.Context, suspects map[replica.OpenTransaction]bool) (txn.Findings, error) {
-	return c.inquireExcept(ctx, suspects, func(*image.Image, *image.Partition) bool { return false })
+	var asked inquiry
+	for open := range suspects {
+		asked.producers = append(asked.producers, open.ProducerID)
+	}
+	return c.inquireExcept(ctx, asked, skipNone)
 }
+
+// inquiry is a question to the transaction coordinators. Its fields are the arguments of txn.Coordinator.Inquire.
+type inquiry struct {
+	producers []int64
+	deleted   kafka.TopicPartition
+}
+
+func skipNone(*image.Image, *image.Partition) bool { return false }
 
 // inquireExcept is like inquire, but leaves out the partitions of __transaction_state that skip selects.
 func (c *Coordinators) inquireExcept(
-	ctx context.Context, suspects map[replica.OpenTransaction]bool, skip func(*image.Image, *image.Partition) bool,
+	ctx context.Context, asked inquiry, skip func(*image.Image, *image.Partition) bool,
 ) (txn.Findings, error) {
 	ctx, cancel := context.WithTimeout(ctx, sendTimeout)
 	defer cancel()
@@ -89,13 +101,9 @@ func (c *Coordinators) inquireExcept(
 	if byLeader[kafka.NoBroker] != nil {
 		return nil, fmt.Errorf("%s: %w", kafka.TransactionStateTopic, kafka.LeaderNotAvailable)
 	}
-	var producers []int64
-	for open := range suspects {
-		producers = append(producers, open.ProducerID)
-	}
 	findings := txn.Findings{}
 	for leader, journals := range byLeader {
-		records, err := c.inquireOf(ctx, leader, journals, producers)
+		records, err := c.inquireOf(ctx, leader, journals, asked)
 		if err == nil {
 			err = findings.Add(records)
 		}
@@ -107,12 +115,12 @@ func (c *Coordinators) inquireExcept(
 }
 
 func (c *Coordinators) inquireOf(
-	ctx context.Context, broker kafka.BrokerID, journals txn.Journals, producers []int64,
+	ctx context.Context, broker kafka.BrokerID, journals txn.Journals, asked inquiry,
 ) ([][]byte, error) {
 	if broker == c.options.BrokerID {
-		return c.Transactions.Inquire(ctx, journals, producers)
+		return c.Transactions.Inquire(ctx, journals, asked.producers, asked.deleted)
 	}
-	response, err := c.options.Peers.Send(ctx, broker, wire.NewInquiry(journals, producers))
+	response, err := c.options.Peers.Send(ctx, broker, wire.NewInquiry(journals, asked.producers, asked.deleted))
 	if err != nil {
 		return nil, err
 	}

@@ -29,9 +29,9 @@ type Last struct {
 	decided  Commits // Scratch.Decided
 }
 
-// Commits determines which of a deleted partition's open transactions their coordinators have committed. open maps the
-// transactions' producer ids to producer epochs. The result maps the producer id of each committed transaction to the
-// epoch for its commit marker.
+// Commits determines which of a deleted partition's open transactions their coordinators have committed. The others can
+// no longer commit. open maps the transactions' producer ids to producer epochs. The result maps the producer id of
+// each committed transaction to the epoch for its commit marker.
 type Commits func(ctx context.Context, id kafka.TopicIDPartition, open map[int64]int16, unsure bool) (
 	map[int64]int16, error)
 
