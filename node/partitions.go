@@ -147,6 +147,9 @@ func newReplicas(b *base.Base, h *history, p *partitions) *replica.Manager {
 		BeyondLocalRetention: func(ctx context.Context, tp kafka.TopicPartition, cfg *settings.TopicConfig) (int64, error) {
 			return p.upkeep.BeyondLocalRetention(ctx, tp, cfg, b.Now().UnixMilli())
 		},
+		Download: func(ctx context.Context, id kafka.TopicIDPartition, log *storage.Log, wanted func() bool) error {
+			return p.upkeep.Download(ctx, id, log, wanted)
+		},
 		FlushByFailureDomain: b.Config.Log.FlushPolicy == config.FlushAuto,
 		HeaderOnlyValidation: b.Config.Log.HeaderOnlyValidation,
 		RemoteFetchMaxWait:   func() time.Duration { return b.Live().Tier.FetchMaxWait },

@@ -199,7 +199,7 @@ func (p *Partition) apply(spec *image.Partition, cfg *settings.TopicConfig) {
 		lastCopy: p.holdsLastCopy(previous, spec),
 	}
 	if spec.Tier != nil {
-		next.erasedBelow = min(p.manager.newest().ErasedBelow(p.id), spec.Tier.End)
+		next.erasedBelow = min(p.erasedBelow(cfg), spec.Tier.End)
 	}
 	if previous != nil {
 		next.alwaysInSync = next.inSync && previous.alwaysInSync

@@ -6,18 +6,19 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/internal/breakage"
 	"github.com/firnlog/firn/internal/kafka"
 )
 
 // Disabling tiered storage does not by itself delete records; only the topic's local retention or the operator does.
 // The remote segments stay until every replica has all remaining records on its disk. Replicas get missing records from
-// each other, never by downloading remote segments.
+// each other. The leader downloads those that no replica has.
 
 var (
 	errReplicasUnknown = errors.New("not all replicas are in sync and have reported an intact local log")
 	errLeaderCorrupt   = errors.New("a local segment of the leader is corrupt or missing")
-	errOnlyRemote      = errors.New("some records are only in the bucket, and the topic's settings keep them")
+	errOnlyRemote      = errors.New("some records are only in the bucket")
 	errNoSpareReplica  = errors.New("a replica lacks old records, and min.insync.replicas forbids re-replicating it")
 )
 
@@ -62,19 +63,40 @@ func (m *Manager) PrepareEmptyTier(ctx context.Context, id kafka.TopicIDPartitio
 	return 0, false, nil
 }
 
-// completeReplicas takes one step to give every replica the records from an offset on: it hands the leadership to a
-// replica that has them, or re-replicates a follower that lacks them.
+// completeReplicas takes one step to give every replica the records from an offset on: it downloads them, hands the
+// leadership to a replica that has them, or re-replicates a follower that lacks them.
 func (s survey) completeReplicas(ctx context.Context, from int64) {
 	switch err := s.obstacle(from); {
-	case err != nil:
+	case err != nil && !errors.Is(err, errOnlyRemote):
 		s.warn("cannot disable tiered storage yet; the remote segments stay readable: see `firn cluster health`", from,
 			"err", err)
 	case s.HiddenEnd() != 0:
 		// Wait while records are hidden: a re-replicated log would start at the remote end, and still lack the records.
+	case err != nil:
+		s.download(ctx, from)
 	case s.log.LocalLogStartOffset() > from:
 		s.handOver(ctx, from)
 	default:
 		s.rereplicateOne(from)
+	}
+}
+
+// download copies the records that no replica has from the bucket into the leader's log.
+func (s survey) download(ctx context.Context, from int64) {
+	if s.downloading.Swap(true) { // a download of an earlier leader epoch still uses the same temporary files
+		return
+	}
+	defer s.downloading.Store(false)
+	s.downloadErr.Store(nil)
+	err := s.manager.options.Download(ctx, s.id, s.log, func() bool { return !s.Config().RemoteStorageEnable })
+	switch {
+	case err == nil:
+		s.manager.options.Logger.Info("downloaded the records that were only in the bucket, to disable tiered storage",
+			"partition", s.topicPartition.String(), "local_start", s.log.LocalLogStartOffset())
+	case ctx.Err() == nil && !errors.Is(err, storage.ErrSegmentsChanged):
+		s.downloadErr.Store(&err)
+		s.warn("cannot disable tiered storage yet: failed to download the records that are only in the bucket; retrying",
+			from, "err", err)
 	}
 }
 
@@ -105,7 +127,14 @@ func (p *Partition) DisablingObstacle() error {
 	if !known {
 		return errReplicasUnknown
 	}
-	return s.obstacle(s.neededFrom(s.state.tier))
+	err := s.obstacle(s.neededFrom(s.state.tier))
+	if !errors.Is(err, errOnlyRemote) {
+		return err
+	}
+	if failure := p.downloadErr.Load(); failure != nil {
+		return fmt.Errorf("%w, and their download has failed: %w", err, *failure)
+	}
+	return nil
 }
 
 // DropRemote deletes just enough of the oldest records for the disabling of tiered storage to finish, and returns their

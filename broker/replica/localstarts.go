@@ -40,7 +40,7 @@ type survey struct {
 }
 
 // survey collects the local log start offsets of a tiered partition that this broker leads. It returns false unless all
-// replicas are in sync and their offsets are known. While tiered storage is being disabled, the offset of a corrupt log
+// replicas are in sync and their offsets are known. While tiered storage is being disabled, the offset of an unfit log
 // counts as unknown.
 func (m *Manager) survey(id kafka.TopicIDPartition) (survey, bool) {
 	p, err := m.PartitionByID(id)
@@ -49,7 +49,7 @@ func (m *Manager) survey(id kafka.TopicIDPartition) (survey, bool) {
 	}
 	log, state, err := p.leading(kafka.NoLeaderEpoch)
 	spec, found := m.newest().PartitionByID(id)
-	if err != nil || !found || state.tier == nil || len(spec.ISR) < len(spec.Replicas) || p.corruptWhileDisabling(state) {
+	if err != nil || !found || state.tier == nil || len(spec.ISR) < len(spec.Replicas) || p.unfitWhileDisabling(state) {
 		return survey{}, false
 	}
 	s := survey{Partition: p, state: state, spec: spec, settings: p.Config()}

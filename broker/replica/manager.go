@@ -38,7 +38,10 @@ type Options struct {
 	// exceeded local.retention.*. Only tiered partitions need it. HandOver transfers a partition's leadership to one of
 	// the given in-sync followers.
 	BeyondLocalRetention func(ctx context.Context, tp kafka.TopicPartition, cfg *settings.TopicConfig) (int64, error)
-	HandOver             func(context.Context, kafka.TopicIDPartition, kafka.LeaderEpoch, []kafka.BrokerID) error
+	// Download copies the remote records that precede the log of a partition that this broker leads into that log, until
+	// wanted returns false.
+	Download func(ctx context.Context, id kafka.TopicIDPartition, log *storage.Log, wanted func() bool) error
+	HandOver func(context.Context, kafka.TopicIDPartition, kafka.LeaderEpoch, []kafka.BrokerID) error
 	// Propose commits a command to the metadata. Only DeleteRecords on a partition with several replicas needs it.
 	Propose func(ctx context.Context, cmd command.Command) (any, error)
 	Logger  *slog.Logger

@@ -71,6 +71,9 @@ type Partition struct {
 	rereplicates atomic.Bool // the log lacks needed old records, and is discarded once that is safe
 	// warned is the last message logged by survey.warn, which uses it to suppress repeats.
 	warned atomic.Pointer[string]
+	// downloading is set during survey.download, and downloadErr holds the result of the last one.
+	downloading atomic.Bool
+	downloadErr atomic.Pointer[error]
 
 	// Whether this follower's fetches report a LocalStart, as of the last image; guarded by Manager.applying.
 	reportsLocalStart bool

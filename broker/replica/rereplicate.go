@@ -45,9 +45,9 @@ func (p *Partition) corruptWhileDisabling(state *leadership) bool {
 
 // localStart returns the local log start offset for a follower's fetch. Nothing is reported in normal operation, where
 // the field would cost an allocation per fetch. Nothing is reported either while the replica awaits re-replication, or
-// if its log is corrupt while tiered storage is being disabled.
+// if its log is unfit while tiered storage is being disabled.
 func (p *Partition) localStart(state *leadership) LocalStart {
-	if p.rereplicates.Load() || !p.isDisablingTier(state) && !p.lacksRecords(state) || p.corruptWhileDisabling(state) {
+	if p.rereplicates.Load() || !p.isDisablingTier(state) && !p.lacksRecords(state) || p.unfitWhileDisabling(state) {
 		return LocalStart{}
 	}
 	return LocalStart{Offset: p.log.SettledLocalStart(), Reported: true}

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/image"
@@ -205,6 +206,9 @@ func TestOnlyLocalRetentionLetsRemoteRecordsGoWhenTieredStorageIsDisabled(t *tes
 		m := withGap(t)
 		m.options.BeyondLocalRetention = func(context.Context, kafka.TopicPartition, *settings.TopicConfig) (int64, error) {
 			return test.allowed, test.err
+		}
+		m.options.Download = func(context.Context, kafka.TopicIDPartition, *storage.Log, func() bool) error {
+			return storage.ErrNoSpace
 		}
 		p := m.follow(t, emptied(2, 1, 2).WithTier(kafka.TopicIDPartition{ID: kafka.TopicID{1}},
 			&image.TierState{End: 10, Segments: 1}))

@@ -51,10 +51,13 @@ func (l *Log) Cleaned(of Copy) Cleaned {
 
 // SetCleaned records the log cleaner's progress in the local or the remote copy of the log. The offset is capped at the
 // log end offset, and a later truncation lowers it.
-func (l *Log) SetCleaned(of Copy, cleaned Cleaned) error {
+func (l *Log) SetCleaned(of Copy, cleaned Cleaned) error { return l.SetCleanedFrom(of, 0, cleaned) }
+
+// SetCleanedFrom is like SetCleaned, but does nothing if the local log now starts below start.
+func (l *Log) SetCleanedFrom(of Copy, start int64, cleaned Cleaned) error {
 	release := l.holdSegments() // keep a truncation from lowering the end offset before the progress is saved
 	defer release()
-	if err := l.Err(); err != nil {
+	if err := l.Err(); err != nil || l.LocalLogStartOffset() < start {
 		return err
 	}
 	all := *l.cleaned.Load()

@@ -25,6 +25,7 @@ type Rewrite struct {
 	log      *Log
 	dir      *directory // the log directory of the new files; the log may move out of it meanwhile
 	replaced []*segment
+	precedes *segment // for Log.Prepend, which replaces nothing, the log's first segment
 	into     *segment
 	file     vfs.File
 	endBase  int64 // base offset of the segment that follows the replaced ones
@@ -49,6 +50,12 @@ func (l *Log) Rewrite(firstBase, endBase int64) (*Rewrite, error) {
 	if err != nil {
 		return nil, fmt.Errorf("rewrite the segments [%d, %d) of %s: %w", firstBase, endBase, l.topicPartition, err)
 	}
+	return w.begin()
+}
+
+// begin creates the new segment's file.
+func (w *Rewrite) begin() (_ *Rewrite, err error) {
+	l := w.log
 	w.into.indexes = &memoryIndexes{}
 	// Make the deletion of any earlier rewriteNote durable first, or recovery could apply that note to the new files.
 	if err := l.env.syncStore(); err != nil {
@@ -166,6 +173,11 @@ func (w *Rewrite) CommitIf(wanted func() bool) error {
 	if !wanted() {
 		return fmt.Errorf("swap in the rewritten segments of %s: %w", l.topicPartition, ErrSegmentsChanged)
 	}
+	if w.precedes != nil {
+		if err := l.resetCleaner(); err != nil {
+			return err
+		}
+	}
 	noted := rewriteNote{state: w.noteTimes(), replaced: basesOf(w.replaced)}
 	w.over = true // from here on, this process or the next startup completes the rewrite
 	err := l.env.store.Set(l.keys.at(rewriteKind, w.into.baseOffset), noted.append(nil))
@@ -186,6 +198,11 @@ func (w *Rewrite) CommitIf(wanted func() bool) error {
 		return l.fail(err)
 	}
 	w.settle()
+	if w.precedes != nil {
+		if err := l.saveBound(); err != nil {
+			return l.fail(err)
+		}
+	}
 	return nil
 }
 
@@ -223,8 +240,12 @@ func (w *Rewrite) check() error {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	now, err := l.rewritable(w.replaced[0].baseOffset, w.endBase)
-	if err == nil && !slices.Equal(now, w.replaced) {
+	var now []*segment
+	var err error
+	if w.precedes == nil {
+		now, err = l.rewritable(w.replaced[0].baseOffset, w.endBase)
+	}
+	if err == nil && !slices.Equal(now, w.replaced) || w.precedes != nil && !w.mayPrepend() {
 		err = ErrSegmentsChanged
 	}
 	if err != nil {
@@ -234,10 +255,14 @@ func (w *Rewrite) check() error {
 }
 
 // noteTimes copies the first and last append times of the replaced segments to the new segment, and returns its state
-// as it will be saved.
+// as it will be saved. A prepended segment gets the current time, like one that a follower copies.
 func (w *Rewrite) noteTimes() segmentState {
 	w.log.mu.Lock()
 	defer w.log.mu.Unlock()
+	if w.precedes != nil {
+		w.into.state.FirstAppendedAt, w.into.state.LastAppendedAt = w.log.NowMs(), w.log.NowMs()
+		return w.into.saved()
+	}
 	first, last := w.replaced[0].state, w.replaced[len(w.replaced)-1].state
 	w.into.state.FirstAppendedAt, w.into.state.LastAppendedAt = first.FirstAppendedAt, last.LastAppendedAt
 	for _, s := range w.replaced {
@@ -257,6 +282,11 @@ func (w *Rewrite) swap() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	at := l.segmentIndex(w.into.baseOffset)
+	if w.precedes != nil {
+		at = 0
+		l.localStart.Store(w.into.baseOffset)
+		l.unsaved.Store(true)
+	}
 	for _, s := range w.replaced {
 		l.size.Add(-s.state.Size)
 		l.dropSegment(s)

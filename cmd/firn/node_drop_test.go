@@ -22,12 +22,14 @@ func TestTierDropListsAndDeletesTheRecordsThatAreOnlyInTheBucket(t *testing.T) {
 	}
 	s.api(t, "tier drop flights", 1, "tiered storage is enabled")
 	s.expectWarning(t, disable+" --dry-run", "in 1 partition, the leader's disk lacks", "`firn tier drop flights`")
-	s.expectWarning(t, disable, "firn does not download them")
-	s.api(t, "tier drop flights --dry-run", 0, "flights 0 0–500 would be deleted")
+	s.ok(t, "", "topic trim flights --before 1") // the download waits while records are hidden
+	_, lines, _ = strings.Cut(lines, "\n")
+	s.expectWarning(t, disable, "every replica will copy")
+	s.api(t, "tier drop flights --dry-run", 0, "flights 0 1–500 would be deleted")
 	if got := s.ok(t, "", "consume flights"); got != lines {
 		t.Errorf("after a dry run, a consumer gets %d of %d bytes", len(got), len(lines))
 	}
-	s.api(t, "tier drop flights", 0, "flights 0 0–500 deleted")
+	s.api(t, "tier drop flights", 0, "flights 0 1–500 deleted")
 	s.api(t, "tier drop flights", 0, "no records to give up")
 	s.api(t, "undo list", 0, "flights")
 }

@@ -96,7 +96,7 @@ func TestDisablingTieredStorageKeepsEvictedRecords(t *testing.T) {
 	withObjects(t, func(c objectCluster, sent []*kgo.Record) {
 		c.setFreeBytes(shortDisk, 1, 2, 3)
 		c.awaitLocalStart(300, 1, 2, 3)
-		c.setFreeBytes(largeDisk, 1, 2, 3)
+		c.setFreeBytes(shortDisk, 1, 2, 3) // no room for a download
 		c.Configure(4, "t", "remote.storage.enable=false", "remote.log.delete.on.disable=true", "firn.undo.ms=0")
 		for _, id := range []int{1, 2} {
 			c.Restart(id)
@@ -104,10 +104,26 @@ func TestDisablingTieredStorageKeepsEvictedRecords(t *testing.T) {
 		}
 		c.Sleep(time.Minute)
 		testbed.ExpectSame(t, c.ReadAll("t", 0), sent)
-		testbed.ExpectWords(t, c.ExpectHealth(4, "tier_disabling_waits", "topics_untiered"), "local.retention.ms", "remote.storage.enable=true")
+		testbed.ExpectWords(t, c.ExpectHealth(4, "disks_full", "tier_disabling_waits", "topics_untiered"), "are needed",
+			"local.retention.ms", "remote.storage.enable=true")
 
 		c.Configure(4, "t", "local.retention.ms=1000")
 		c.Within(time.Minute, "the remote segments are gone", func() bool { return c.TierOfT().Segments == 0 })
+	})
+}
+
+func TestDisablingTieredStorageDownloadsEvictedRecordsOnceThereIsRoom(t *testing.T) {
+	withObjects(t, func(c objectCluster, sent []*kgo.Record) {
+		c.setFreeBytes(shortDisk, 1, 2, 3)
+		c.awaitLocalStart(300, 1, 2, 3)
+		c.setFreeBytes(almostFullDisk, 1, 2, 3)
+		c.Configure(4, "t", "remote.storage.enable=false", "remote.log.delete.on.disable=true", "firn.undo.ms=0")
+		c.Sleep(time.Minute)
+		c.awaitLocalStart(300, 1, 2, 3)
+		c.setFreeBytes(largeDisk, 1, 2, 3)
+		c.Within(5*time.Minute, "the remote segments are gone", func() bool { return c.TierOfT().Segments == 0 })
+		c.awaitLocalStart(0, 1, 2, 3)
+		testbed.ExpectSame(t, c.ReadAll("t", 0), sent)
 	})
 }
 

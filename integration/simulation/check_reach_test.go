@@ -40,6 +40,7 @@ func rarePaths() []rarePath {
 		{name: "a voter was suspended", logs: "suspended this node's participation in the metadata quorum"},
 		{name: "a leader discarded its log for the bucket's", logs: "discarding local log"},
 		{name: "tiered storage was disabled", logs: "tiered storage was disabled"},
+		{name: "records were downloaded to disable tiered storage", logs: "downloaded the records that were only in"},
 		{name: "a replica was re-replicated to disable tiered storage", logs: "re-replicating a log that lacks records"},
 		{name: "a part of a manifest was sealed", logs: "sealed manifest object"},
 		{name: "the number of checkpoint shards changed", logs: "changing the number of checkpoint shards"},

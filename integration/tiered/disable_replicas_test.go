@@ -210,6 +210,7 @@ func TestDisableTieringWithLostDiskDeletesNothingFromBucket(t *testing.T) {
 	testbed.BesideController(t, []string{"firn.tier.roll.ms=2000"}, func(c *testbed.Cluster) {
 		sent := disableTierWithALaggingReplica(c)
 		c.Wipe(1)
+		c.LeaveNoRoomForDownloads(1, 2)
 		c.ElectLaggingReplica()
 		c.Begin(1)
 		c.Sleep(20 * time.Minute) // longer than the wait of hidden records
@@ -237,6 +238,8 @@ func TestDisableTieringKeepsRemoteOnlyRecordsUntilDropped(t *testing.T) {
 				if status, body := c.HTTP(4, http.MethodPost, view.PathTier+"/t/drop", ""); status != http.StatusConflict {
 					t.Fatalf("while tiered storage is enabled, the route returns %d %s", status, body)
 				}
+				c.LeaveNoRoomForDownloads(1, 2, 3)
+				c.AwaitInSync("t")
 				c.Configure(4, "t", append(settings, "remote.storage.enable=false", "remote.log.delete.on.disable=true")...)
 				sent = append(sent, c.ProduceBatches("t", 0, 300, 10)...)
 				want := []view.TierDropPartition{{From: 0, To: 300}}
@@ -261,6 +264,7 @@ func TestDisableTieringKeepsRemoteOnlyRecordsUntilDropped(t *testing.T) {
 
 func TestDisableTieringDropKeepsRecordsThatReplicaCanCopy(t *testing.T) {
 	testbed.BesideController(t, nil, func(c *testbed.Cluster) {
+		c.LeaveNoRoomForDownloads(1, 2, 3)
 		c.CreateOn([]int{1}, "t", testbed.Tiered(map[string]string{"min.insync.replicas": "2"}))
 		sent := c.ProduceBatches("t", 0, 0, 300)
 		c.Sleep(30 * time.Second)

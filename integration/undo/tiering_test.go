@@ -13,6 +13,8 @@ import (
 
 func TestATopicThatWasDeletedWithTieredStorageDisabledComesBackTiered(t *testing.T) {
 	testbed.WithHistory(t, []string{"local.retention.ms=1", "remote.log.delete.on.disable=true"}, func(c *testbed.Cluster, sent []*kgo.Record) {
+		c.LeaveNoRoomForDownloads(1, 2, 3)
+		c.AwaitInSync("t")
 		c.Sleep(5 * time.Second)
 		c.Configure(4, "t", "local.retention.ms=-2")
 		sent = append(sent, c.ProduceBatches("t", 0, 300, 100)...)

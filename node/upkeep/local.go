@@ -18,6 +18,7 @@ type compactedLog struct {
 	*storage.Log
 	partition  *replica.Partition
 	mayCompact func(id kafka.TopicIDPartition, end int64) int64
+	start      int64 // the local log start offset before the cleaner has read the state
 	deferred   bool
 	tiered     bool
 	// remoteEnd and remoteCleaned are the end offset and compaction progress of the remote segments. They are used only if
@@ -128,9 +129,9 @@ func (l *compactedLog) Replace(firstBase, endBase int64) (compaction.Sink, error
 	return heldSink{sink, l.partition}, nil
 }
 
-// SetCleaned implements compaction.Log.
+// SetCleaned implements compaction.Log. A pass does not count if a download has prepended records that it has not seen.
 func (l *compactedLog) SetCleaned(cleaned storage.Cleaned) error {
-	if err := l.Log.SetCleaned(storage.LocalCopy, cleaned); err != nil {
+	if err := l.SetCleanedFrom(storage.LocalCopy, l.start, cleaned); err != nil {
 		return err
 	}
 	l.partition.CleanerMoved()

@@ -95,6 +95,7 @@ func (p *Partitions) Copies(tp kafka.TopicPartition) []compaction.Log {
 	}
 	tier := p.tierOf(partition)
 	local := &compactedLog{Log: log, partition: partition, remoteCleaned: remoteCleaned(log, tier)}
+	local.start = log.LocalLogStartOffset()
 	local.deferred, local.mayCompact = p.cleanerWaits(partition), p.MayCompact
 	if tier != nil {
 		local.tiered, local.remoteEnd = true, tier.End

@@ -4,5 +4,5 @@
 // node/upkeep connects this package to package compaction, which decides which records to keep.
 //
 // The package also determines the outcome of a transaction whose marker is lost, because the answer depends on what
-// rewrites preserve.
+// rewrites preserve, and downloads segments into a local log when tiered storage is disabled.
 package rewrite

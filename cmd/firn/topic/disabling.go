@@ -29,7 +29,7 @@ func (c Change) warnOfDisabling(client *cli.Session, server *cli.HTTPFlag, names
 	}
 	var status view.TierStatus
 	if len(remoteOnly) == 0 || server.Get(client.Ctx, view.PathTier, &status) != nil {
-		return // health reports the wait too
+		return // health reports a lack of room too
 	}
 	for _, p := range status.Partitions {
 		if _, disabled := remoteOnly[p.Topic]; disabled && p.Segments > 0 && p.LocalStart > p.LogStart {
@@ -38,8 +38,8 @@ func (c Change) warnOfDisabling(client *cli.Session, server *cli.HTTPFlag, names
 	}
 	for name, partitions := range remoteOnly {
 		if partitions > 0 {
-			warnings[name] = append(warnings[name], fmt.Sprintf("in %s, the leader's disk lacks the oldest records, and "+
-				"firn does not download them; unless another replica has them, the bucket is needed until they expire "+
+			warnings[name] = append(warnings[name], fmt.Sprintf("in %s, the leader's disk lacks the oldest records, which "+
+				"every replica will copy; without room for them, the bucket is needed until they expire "+
 				"or `firn tier drop %s` deletes them", human.Count(partitions, "partition"), name))
 		}
 	}
