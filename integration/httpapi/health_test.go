@@ -183,7 +183,7 @@ func writeWithLeaderAck(c *testbed.Cluster, topic string) {
 
 func TestHealthNamesBrokersThatAdvertiseOneAddress(t *testing.T) {
 	testbed.InCluster(t, 1, 3, nil, func(c *testbed.Cluster) {
-		c.BeginAt(1, 1, 2, 3)
+		c.Begin(1, 2, 3)
 		c.CreateOn([]int{3, 1}, "t", nil)
 		c.ProduceBatches("t", 0, 0, 20)
 		c.Stop(1)
@@ -224,7 +224,7 @@ func TestHealthNamesAnInterBrokerUserWithoutPermission(t *testing.T) {
 
 func TestHealthAdvisesWaitingOnlyWhileReplicasAdvance(t *testing.T) {
 	testbed.InCluster(t, 1, 3, []string{"leader.replication.throttled.rate=2000", "replica.fetch.max.bytes=2000"}, func(c *testbed.Cluster) {
-		c.BeginAt(1, 1, 2, 3)
+		c.Begin(1, 2, 3)
 		c.CreateOn([]int{1, 2}, "t", map[string]string{"remote.storage.enable": "false", "leader.replication.throttled.replicas": "*"})
 		c.Stop(2)
 		c.ProduceBatches("t", 0, 0, 4000)

@@ -139,15 +139,17 @@ func TestMetricsReportLagAcrossLeaderAndCoordinatorChanges(t *testing.T) {
 // misdirect has the connections that nodes open to a broker go to another address, and closes those that exist.
 func misdirect(c *testbed.Cluster, id int, to string) {
 	c.WrongAddresses.Store(&map[string]string{testbed.Address(id): to})
-	for _, other := range c.Others(id) {
+	for _, other := range c.Voters {
 		c.Network.Disconnect(testbed.HostName(id), testbed.HostName(other))
 	}
 }
 
-// The cluster is at level 1, where followers do not report a leader that they cannot reach, so the fault lasts.
+// Broker 4 keeps its connection to the leader, which is therefore not replaced, so the fault lasts.
 func TestMetricsMeasureLagAtLeader(t *testing.T) {
 	testbed.InCluster(t, 1, 3, nil, func(c *testbed.Cluster) {
-		c.BeginAt(1, 1, 2, 3)
+		c.Begin(1, 2, 3, 4)
+		c.CreateOn([]int{1, 4}, "reached", nil)
+		c.ProduceBatches("reached", 0, 0, 1)
 		c.CreateOn([]int{1, 2, 3}, "t", map[string]string{"min.insync.replicas": "2"})
 		c.ProduceBatches("t", 0, 0, 20)
 		misdirect(c, 1, "n1:1")

@@ -171,6 +171,26 @@ func TestISRExcludesOneFollowerThatDoesNotFetch(t *testing.T) {
 	})
 }
 
+// The leader stays, because the follower of another topic still reaches it.
+func TestISRExcludesAllFollowersThatDoNotFetch(t *testing.T) {
+	testbed.BesideController(t, nil, func(c *testbed.Cluster) {
+		c.Begin(5)
+		c.CreateOn([]int{1, 5}, "reached", nil)
+		c.CreateOn([]int{1, 2, 3}, "t", map[string]string{"min.insync.replicas": "2"})
+		c.ProduceBatches("t", 0, 0, 100)
+		c.Network.Partition(testbed.HostName(1), testbed.HostName(2)) // all of them reach the controller
+		c.Network.Partition(testbed.HostName(1), testbed.HostName(3))
+		defer c.Heal()
+		_, _ = c.RejectedBy(1, "t") // a record that the followers lack
+		c.Sleep(5 * time.Minute)
+		p := c.Partition("t")
+		if _, err := c.RejectedBy(1, "t"); len(p.ISR) != 1 || !errors.Is(err, kerr.NotEnoughReplicas) {
+			t.Errorf("five minutes after the last fetch %v are in sync, replicas have joined %v times, and acks=all gets: %v",
+				p.ISR, c.Total("isrexpands_total"), err)
+		}
+	})
+}
+
 // Followers that wait for records of other partitions take up a new one at once, and acks=all waits for no long poll.
 func TestFollowerFetchesNewTopicImmediately(t *testing.T) {
 	testbed.InReplicated(t, 1, func(c *testbed.Cluster) {
