@@ -115,7 +115,8 @@ func withoutStore(img *image.Image, own kafka.BrokerID) (brokers []kafka.BrokerI
 func (s *storeDefaults) tierTopics(ctx context.Context, img *image.Image) error {
 	b := s.base
 	noted := img.BrokerConfig(image.DefaultsName)[base.TopicsTieredKey]
-	declined := !b.Config.Topics.RemoteStorage || slices.Contains(img.Settings().Set(settings.RemoteStorageDefault), "false")
+	declined := !b.Config.Topics.RemoteStorage ||
+		slices.Contains(img.Settings().Set(settings.RemoteStorageDefault), "false")
 	switch {
 	case noted == "true", noted == "false" && declined:
 		return nil

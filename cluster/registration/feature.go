@@ -10,7 +10,7 @@ const (
 )
 
 // Features returns the features that this release supports, with their ranges of levels. The range starts at 0,
-// although a node serves only from feature.Lowest: an older leader would otherwise reject the reports of a waiting node.
+// although a node serves only from feature.Lowest: an older leader would otherwise reject a waiting node's reports.
 func Features() []command.FeatureRange { return FeaturesUpTo(NewestLevel) }
 
 // FeaturesUpTo is like Features, but with level as the highest supported feature level. Tests use it to simulate

@@ -60,7 +60,7 @@ func (r *Eraser) identify(ctx context.Context, img *image.Image, topic *image.To
 	}
 	list, err := r.fingerprinted(ctx, topic.ID, request.List)
 	if isDamage(err) {
-		return nil, fmt.Errorf("%w, and a listed record is unreadable (%v): repair it, or %s", ErrAmbiguousRows, err,
+		return nil, fmt.Errorf("%w, and a listed record is unreadable (%w): repair it, or %s", ErrAmbiguousRows, err,
 			allRowsAdvice)
 	} else if err != nil {
 		return nil, fmt.Errorf("read the listed records: %w", err)
