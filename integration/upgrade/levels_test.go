@@ -27,7 +27,8 @@ func TestUnderLoadAClusterOfTwoReleasesKeepsItsLevelUntilItIsRaised(t *testing.T
 	l.goesOn()
 
 	f.stop(3)
-	if err := f.tryStart(3, *latestBinary); err == nil || !strings.Contains(err.Error(), feature.Name) {
+	// The key that level 12 stores stops the node before the controller can reject it.
+	if err := f.tryStart(3, *latestBinary); err == nil || !strings.Contains(err.Error(), "is not supported by release 0.7") {
 		t.Errorf("the latest release at the newest level: %v", err)
 	}
 	f.start(f.today, 3)
