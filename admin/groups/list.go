@@ -11,7 +11,6 @@ import (
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/broker/auth/acl"
 	"github.com/firnlog/firn/internal/access"
-	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/image"
 )
 
@@ -24,16 +23,17 @@ type row struct {
 func (a *API) list(r *http.Request, c *call.Caller) (view.Groups, error) {
 	// as in Kafka, Describe on the cluster allows listing all groups
 	look, all := a.Cluster.Look(), c.May(access.Describe, acl.Cluster())
-	groups := slices.DeleteFunc(look.Groups(r.Context(), ""), func(group survey.Group) bool {
+	visible := slices.DeleteFunc(look.GroupsAndPositions(r.Context()), func(group survey.Group) bool {
 		return !all && !c.SeesGroup(group.Name)
 	})
+	groups := slices.DeleteFunc(visible, survey.IsPosition)
 	for i, group := range groups {
 		if !c.SeesGroup(group.Name) {
 			groups[i].Offsets, groups[i].Members = nil, -1
 		}
 	}
 	rows, page, err := pageOf(r, look, rowsOf(c, look.Image, groups, look.AllLogs(r.Context(), survey.Bounds)), "name")
-	return view.Groups{Page: page, Groups: rows, Silent: look.Silent()}, err
+	return view.Groups{Page: page, Groups: rows, Positions: len(visible) - len(groups), Silent: look.Silent()}, err
 }
 
 func (a *API) ofTopic(r *http.Request, c *call.Caller) (view.TopicGroups, error) {
@@ -66,7 +66,7 @@ func rowsOf(c *call.Caller, img *image.Image, groups []survey.Group, logs *surve
 			}
 			log := logs.Of(topic.ID, at.Partition)
 			lag := group.Lag(at, log)
-			if kafka.IsImportPosition(group.Name) {
+			if survey.IsPosition(group) {
 				lag = -1
 			}
 			one.partitions = append(one.partitions, view.GroupPartition{

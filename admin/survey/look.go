@@ -100,9 +100,20 @@ func (l *Look) Groups(ctx context.Context, topic string) []Group {
 // Offsets returns only the names and committed offsets of all groups that have offsets.
 func (l *Look) Offsets(ctx context.Context) []Group { return l.groups(ctx, groupsQuestion{Bare: true}) }
 
+// GroupsAndPositions returns all groups, including those that store an import's position.
+func (l *Look) GroupsAndPositions(ctx context.Context) []Group {
+	return l.askGroups(ctx, groupsQuestion{})
+}
+
+// IsPosition reports whether a group stores the position of an import or a replay.
+func IsPosition(group Group) bool { return kafka.IsImportPosition(group.Name) }
+
 func (l *Look) groups(ctx context.Context, question groupsQuestion) []Group {
+	return slices.DeleteFunc(l.askGroups(ctx, question), IsPosition)
+}
+
+func (l *Look) askGroups(ctx context.Context, question groupsQuestion) []Group {
 	all := slices.Concat(callAll(ctx, l, groupsRPC, question)...)
-	all = slices.DeleteFunc(all, func(group Group) bool { return kafka.IsImportPosition(group.Name) })
 	slices.SortFunc(all, func(a, b Group) int { return strings.Compare(a.Name, b.Name) })
 	// during a coordinator change, two brokers may report the same group
 	return slices.CompactFunc(all, func(a, b Group) bool { return a.Name == b.Name })

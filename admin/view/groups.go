@@ -8,6 +8,8 @@ type Groups struct {
 	Page   Page       `json:"page"`
 	Groups []GroupRow `json:"groups"`
 	Silent []int32    `json:"silent"` // brokers that did not respond
+	// Number of further groups, named `firn-import-…`, that store the positions of imports and replays.
+	Positions int `json:"positions"`
 }
 
 // GroupRow summarizes a group.

@@ -11,6 +11,7 @@ import (
 	"github.com/firnlog/firn/broker/coordinator"
 	"github.com/firnlog/firn/broker/group/machine"
 	"github.com/firnlog/firn/broker/group/records"
+	"github.com/firnlog/firn/internal/kafka"
 )
 
 // expire removes expired offsets, and empty groups without offsets, from all served journals. Share groups do not
@@ -55,6 +56,9 @@ func (r *registry) expire(s *slot, now time.Time) error {
 	expiry := s.group.Expiry()
 	if expiry.Never {
 		return nil
+	}
+	if kafka.IsImportPosition(s.id) { // without it, the same command would send all records again
+		expiry.Keep = func(string) bool { return true } // until sweepTopics finds the topic deleted
 	}
 	retention := r.coordinator.options.Config.OffsetsRetention
 	var gone [][]byte

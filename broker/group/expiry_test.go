@@ -113,6 +113,24 @@ func TestOffsetsExpireFromTheMomentTheirGroupIsEmpty(t *testing.T) {
 	})
 }
 
+func TestThePositionOfAnImportLastsAsLongAsItsTopic(t *testing.T) {
+	inBubble(t, func(h *harness) {
+		const position = kafka.ImportPrefix + "0"
+		h.mustCommit(position, a(0, 5))
+		time.Sleep(2 * retention)
+		h.restart()
+		time.Sleep(2 * checkInterval)
+		h.expect(position, a(0, 0), at(5))
+		h.topics = memoryTopics{}
+		h.coordinator.TopicsDeleted()
+		time.Sleep(2 * checkInterval)
+		synctest.Wait()
+		if got := h.groups(); len(got) != 0 {
+			t.Errorf("groups after the topic's deletion: %v", got)
+		}
+	})
+}
+
 // The clock starts when the last member goes, whether it says so or falls silent, and a restart does not touch it.
 func TestOffsetsOfAConsumerGroupExpireFromTheMomentItIsEmpty(t *testing.T) {
 	for name, ending := range map[string]func(h *harness){

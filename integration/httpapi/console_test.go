@@ -244,6 +244,9 @@ func TestConsoleDoesNotListImportAsConsumerGroup(t *testing.T) {
 				t.Errorf("%s: %s", path, body)
 			}
 		}
+		if positions := testbed.Sees[view.Groups](v, "/groups").Positions; positions != 2 {
+			t.Errorf("the list counts %d positions", positions)
+		}
 		if lag := testbed.Sees[view.Group](v, "/groups/firn-import-0a").Partitions[0].Lag; lag != -1 {
 			t.Errorf("the position has a lag of %d", lag)
 		}

@@ -217,6 +217,7 @@ export type Groups = {
   page: Page;
   groups: GroupRow[];
   silent: number[];
+  positions: number;
 };
 
 export type GroupRow = {

@@ -2,12 +2,15 @@ package group
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"strconv"
 
 	"github.com/spf13/cobra"
 
 	"github.com/firnlog/firn/cmd/firn/cli"
+	"github.com/firnlog/firn/internal/human"
+	"github.com/firnlog/firn/internal/kafka"
 )
 
 // groupList is the result of `group list`, sorted by name.
@@ -36,7 +39,8 @@ func listCommand() *cobra.Command {
 		Short: "List consumer groups",
 		Long: "List consumer groups. If a broker is down, the command waits up to 15 seconds for other brokers to\n" +
 			"take over its groups. If groups may still be missing, it lists the rest, reports the reason (also\n" +
-			"under notes in JSON), and exits with status 3.\n\n" +
+			"under notes in JSON), and exits with status 3. The groups that store the positions of imports and\n" +
+			"replays share one line, and -f json lists each.\n\n" +
 			"--lag adds each group's total lag, as `firn group describe` computes it. A dash means that the group has\n" +
 			"no committed offsets. If the lag of any of its partitions is unknown, the command shows unknown and fails.",
 		Args: cli.Takes(cobra.NoArgs),
@@ -60,6 +64,9 @@ func listCommand() *cobra.Command {
 func (l *groupList) WriteText(w io.Writer) error {
 	rows := make([][]string, 0, len(l.Groups))
 	for _, group := range l.Groups {
+		if kafka.IsImportPosition(group.Group) {
+			continue
+		}
 		row := []string{group.Group, cli.OrDash(group.Type), cli.OrDash(group.Protocol), cli.OrDash(group.State),
 			strconv.Itoa(int(group.Coordinator))}
 		if group.LagError != "" {
@@ -73,5 +80,10 @@ func (l *groupList) WriteText(w io.Writer) error {
 	if l.withLag {
 		header = append(header, "LAG")
 	}
-	return cli.Table(w, header, rows)
+	if err := cli.Table(w, header, rows); err != nil || len(rows) == len(l.Groups) {
+		return err
+	}
+	_, err := fmt.Fprintf(w, "%s*: %s with positions of imports and replays, which -f json lists\n", kafka.ImportPrefix,
+		human.Count(len(l.Groups)-len(rows), "group"))
+	return err
 }

@@ -74,8 +74,8 @@ func Command() *cobra.Command {
 			"and the output of firn consume -f json or kcat -J (layout dump).\n\n" +
 			"After a failure, run the same command again: it resumes where it stopped, and read_committed\n" +
 			"consumers see each row once. The cluster recognizes a file by its content, and an object by its key,\n" +
-			"size and ETag, for offsets.retention.minutes (a week) after the last run that named it. Imports from\n" +
-			"standard input or a pipe cannot resume.\n\n" +
+			"size and ETag, as long as the topic exists (Apache Kafka: for a week after the last run that named it).\n" +
+			"Imports from standard input or a pipe cannot resume.\n\n" +
 			"Invalid rows go to FILE.rejected with the reason, and the exit status is 3.",
 		Example: "  firn import flights flights.csv.gz --create --key tail --time time\n" +
 			"  firn import sales sales.csv --encoding latin1 --decimal comma --time day --time-format '%d/%m/%Y'\n" +

@@ -50,7 +50,7 @@ func TestPagesHoldManyFilesAndFollowAGrownOrMovedArchive(t *testing.T) {
 	s.has("t", "%v", rows)
 }
 
-// Offsets expire a week after their last commit.
+// On Apache Kafka, offsets expire a week after their last commit.
 func TestPagesAreRenewedByEachRunThatUsesThem(t *testing.T) {
 	s := newSite(t)
 	saveNumbered(t, "d", 0, 2)

@@ -11,7 +11,7 @@ import (
 	"github.com/firnlog/firn/cmd/firn/group"
 )
 
-func TestThePositionOfAnImportHasNoLag(t *testing.T) {
+func TestPositionsShareALineAndHaveNoLag(t *testing.T) {
 	u := newUser(t)
 	save(t, "a.jsonl", "{\"a\":1}\n")
 	u.firn("topic create t --partitions 1", 0)
@@ -27,7 +27,10 @@ func TestThePositionOfAnImportHasNoLag(t *testing.T) {
 		}
 		return out.String()
 	}
-	name := regexp.MustCompile(namePrefix + `[\w-]+`).FindString(run("list"))
+	if list := run("list"); strings.Count(list, namePrefix) != 1 || !strings.Contains(list, "2 groups with positions") {
+		t.Error(list)
+	}
+	name := regexp.MustCompile(namePrefix + `[\w-]+`).FindString(run("list", "-f", "json"))
 	if described := run("describe", name); !strings.Contains(described, "lag 0\n") {
 		t.Error(described)
 	}

@@ -63,7 +63,8 @@ func Command() *cobra.Command {
 			"before any filter.\n\n" +
 			"After a failure, run the same command again: it continues where it stopped, and read_committed consumers\n" +
 			"see each record once. After a success, it adds nothing. The target recognises a replay by its topics,\n" +
-			"its selection and --id, for offsets.retention.minutes (a week). Relative times keep their first meaning.\n\n" +
+			"its selection and --id, as long as the topic exists (Apache Kafka: for a week). Relative times keep\n" +
+			"their first meaning.\n\n" +
 			"For a job with windows, --pace-group merges the partitions by timestamp, and sends at most --lead of event\n" +
 			"time beyond what the job has committed. --in-order only merges, and --speed follows the clock.\n\n" +
 			"--where selects as in `firn consume`. The replay stops with status 3 at a type error or a record that it\n" +

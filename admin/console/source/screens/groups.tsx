@@ -11,7 +11,18 @@ export function Groups() {
   return (
     <Screen title="Groups">
       <Search label="Find a group" />
-      <Loaded asked={asked}>{(list) => <GroupTable list={list} />}</Loaded>
+      <Loaded asked={asked}>
+        {(list) => (
+          <>
+            <GroupTable list={list} />
+            {list.positions > 0 && (
+              <p>
+                Groups with positions of imports and replays (<code>firn-import-…</code>): {count(list.positions)}
+              </p>
+            )}
+          </>
+        )}
+      </Loaded>
     </Screen>
   );
 }
@@ -22,7 +33,7 @@ export function State({ state }: { state: string }) {
 }
 
 /** GroupTable lists all groups, or those of one topic. The latter list cannot be sorted. */
-export function GroupTable({ list, topic }: { list: view.Groups; topic?: string }) {
+export function GroupTable({ list, topic }: { list: view.TopicGroups; topic?: string }) {
   const sort = (by: string) => (topic ? undefined : by);
   return (
     <Table
