@@ -29,8 +29,9 @@ type chunk struct {
 	rejected []rejectedRow
 	// sum is the checksum of the rows, and the others are those of the first and the last row.
 	sum, firstSum, lastSum uint32
-	first                  bool  // the chunk has the first rows of its input
-	err                    error // if set, this chunk is not sent; io.EOF at the end of the input
+	firstRecord            uint32 // with first: see progress.first
+	first                  bool   // the chunk has the first rows of its input
+	err                    error  // if set, this chunk is not sent; io.EOF at the end of the input
 }
 
 // rowEnd is the number of a record's row, with the checksum of its chunk's rows up to it.
@@ -57,7 +58,7 @@ func (c *chunk) split(room int64) *chunk {
 		return cmp.Compare(r.number(), row)
 	})
 	head := &chunk{in: c.in, records: c.records[:n], bytes: bytes, rejected: c.rejected[:rejected], last: end.row,
-		sum: end.sum, firstSum: c.firstSum, first: c.first, shared: true}
+		sum: end.sum, firstSum: c.firstSum, firstRecord: c.firstRecord, first: c.first, shared: true}
 	c.records, c.ends, c.bytes, c.rejected = c.records[n:], c.ends[n:], c.bytes-bytes, c.rejected[rejected:]
 	c.sum, c.first, c.shared = c.sum-end.sum, false, true
 	for i := range c.ends {
@@ -112,6 +113,7 @@ func (s *sender) decode(c *chunk) {
 	defer c.decoded.Done()
 	m, now, in, castagnoli := s.mapping, time.Now(), c.in, crc32.MakeTable(crc32.Castagnoli)
 	c.records, c.ends, c.last = slices.Grow(c.records, c.piece.Len()), c.ends[:0], c.piece.Last()
+	c.firstRecord = 0
 	var fields fieldCheck
 	c.err = in.reader.Decode(&c.piece, func(row *rowfile.Row) error {
 		if row.Number <= in.start.row {
@@ -138,6 +140,9 @@ func (s *sender) decode(c *chunk) {
 		}
 		if record.Topic = s.topic.name; record.Timestamp.IsZero() && !s.dryRun && m.time == noField {
 			record.Timestamp = now
+		}
+		if len(c.records) == 0 && len(c.rejected) < openingRows {
+			c.firstRecord = textSum(castagnoli, row)
 		}
 		c.records, c.ends, c.bytes = with, append(c.ends, rowEnd{row.Number, c.sum}), c.bytes+records.Size(record)
 		return s.checkDumpTopic(in, row)

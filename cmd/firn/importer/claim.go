@@ -78,11 +78,11 @@ func (j *job) claimOnce(ctx context.Context, reader *producer) (_ *producer, err
 			p.close()
 		}
 	}()
-	pages, used, err := j.fenceOwners(p)
+	pages, used, err := j.fenceOwners(ctx, p)
 	if err != nil {
 		return nil, err
 	}
-	if err := j.settleProgress(ctx, p, pages, used); err != nil {
+	if err := j.settleProgress(p, pages, used); err != nil {
 		return nil, err
 	}
 	var ledgers []*ledger
@@ -108,7 +108,7 @@ func (j *job) claimOnce(ctx context.Context, reader *producer) (_ *producer, err
 }
 
 // fenceOwners reads all pages, and fences the other runs that own one that this run uses.
-func (j *job) fenceOwners(p *producer) (pages, used []*page, err error) {
+func (j *job) fenceOwners(ctx context.Context, p *producer) (pages, used []*page, err error) {
 	listed, err := p.listGroups()
 	if err != nil {
 		return nil, nil, err
@@ -117,7 +117,9 @@ func (j *job) fenceOwners(p *producer) (pages, used []*page, err error) {
 		if pages, err = p.readPages(j.scope(), listed); err != nil {
 			return nil, nil, err
 		}
-		used = j.match(pages)
+		if used, err = j.match(ctx, pages); err != nil {
+			return nil, nil, err
+		}
 		before := len(fenced)
 		for _, g := range used {
 			if owner := g.committed.Owner; !fenced[owner] && strings.HasPrefix(owner, namePrefix) {
@@ -137,28 +139,36 @@ func (j *job) fenceOwners(p *producer) (pages, used []*page, err error) {
 }
 
 // settleProgress decides where each input starts. It only reads.
-func (j *job) settleProgress(ctx context.Context, p *producer, pages, used []*page) error {
+func (j *job) settleProgress(p *producer, pages, used []*page) error {
 	j.counted = nil
 	for _, g := range slices.Concat(pages, used) {
 		j.counted = append(j.counted, g.marks)
 	}
-	if err := j.checkLosses(p, used); err != nil {
+	if err := j.checkLosses(p, withUsers(used)); err != nil {
 		return err
 	}
-	return j.compareChanged(ctx)
+	if !j.resuming {
+		j.noteUnmatched(pages)
+	}
+	return j.settleChanged()
 }
 
 // arrange gives the new inputs their entries, and returns the pages to write: those that have changed, and the other
-// used ones, because offsets expire unless they are committed again.
+// used ones, because Apache Kafka lets offsets expire unless they are committed again.
 func (j *job) arrange(pages, used []*page) []*page {
 	for _, g := range used {
-		g.entries = slices.DeleteFunc(g.entries, func(e *entry) bool { return e.user == nil && !e.done && e.records == 0 })
+		g.entries = slices.DeleteFunc(g.entries, func(e *entry) bool {
+			return e.user == nil && (e.replaced || !e.done && e.records == 0)
+		})
+		for _, in := range g.users() {
+			in.entry.path = in.path // the file may have moved
+		}
 		// A page stays plain until --layout says otherwise.
 		if j.found != plainLayout && (j.layout != autoLayout || g.layout != keptPlainLayout) {
 			g.layout = j.found
 		}
 	}
-	joinPages(j.joinable(used))
+	joinPages(j.joinable(withUsers(used)))
 	written, next := slices.Clone(used), 0
 	var last *page
 	var bytes int64

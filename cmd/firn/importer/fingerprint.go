@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"math"
 	"runtime"
 	"slices"
 	"sync/atomic"
@@ -148,46 +149,59 @@ func (f *file) sum(ctx context.Context, digest io.Writer, keep bool) error {
 	return ctx.Err()
 }
 
-// rowSum returns the checksum of a row and its number. The checksum of several rows is the sum of theirs, so pieces can
-// be decoded in parallel.
-func rowSum(castagnoli *crc32.Table, row *rowfile.Row) uint32 {
+// textSum returns the checksum of a row's content.
+func textSum(castagnoli *crc32.Table, row *rowfile.Row) uint32 {
 	sum := crc32.Checksum(row.Text, castagnoli)
 	if row.Record != nil && len(row.Text) == 0 {
 		sum = crc32.Update(crc32.Update(sum, castagnoli, row.Record.Key), castagnoli, row.Record.Value)
 	}
+	return sum
+}
+
+// rowSum returns the checksum of a row and its number. The checksum of several rows is the sum of theirs, so pieces can
+// be decoded in parallel.
+func rowSum(castagnoli *crc32.Table, row *rowfile.Row) uint32 {
 	// The finalizer of SplitMix64, without which the sum would not notice that two rows have changed places.
-	mixed := uint64(row.Number)<<32 | uint64(sum)
+	mixed := uint64(row.Number)<<32 | uint64(textSum(castagnoli, row))
 	mixed = (mixed ^ mixed>>30) * 0xbf58476d1ce4e5b9
 	mixed = (mixed ^ mixed>>27) * 0x94d049bb133111eb
 	return uint32(mixed ^ mixed>>31)
 }
 
-// sumRows returns the checksum of an input's rows up to and including the given number.
-func (j *job) sumRows(ctx context.Context, in *input, last int64) (sum uint32, err error) {
-	if sum, known := in.sums[last]; known {
-		return sum, nil
+// sumRows adds to in.sums the checksums of the input's rows up to and including each of the given numbers.
+func (j *job) sumRows(ctx context.Context, in *input, lasts []int64) error {
+	if len(lasts) == 0 {
+		return nil
 	}
 	defer in.close()
 	if err := j.open(ctx, in); err != nil {
-		return 0, err
+		return err
 	}
-	castagnoli := crc32.MakeTable(crc32.Castagnoli)
-	for piece := new(rowfile.Piece); piece.Len() == 0 || piece.Last() < last; {
+	if slices.Sort(lasts); in.sums == nil {
+		in.sums = map[int64]uint32{}
+	}
+	castagnoli, sum := crc32.MakeTable(crc32.Castagnoli), uint32(0)
+	reach := func(number int64) {
+		for ; len(lasts) > 0 && lasts[0] <= number; lasts = lasts[1:] {
+			in.sums[lasts[0]] = sum
+		}
+	}
+	for piece := new(rowfile.Piece); len(lasts) > 0; {
 		if err := in.reader.Next(piece); err == io.EOF {
 			break
 		} else if err != nil {
-			return 0, err
+			return err
 		}
-		err = in.reader.Decode(piece, func(row *rowfile.Row) error {
-			if row.Number <= last {
-				sum += rowSum(castagnoli, row)
-			}
+		err := in.reader.Decode(piece, func(row *rowfile.Row) error {
+			reach(row.Number - 1)
+			sum += rowSum(castagnoli, row)
+			reach(row.Number)
 			return ctx.Err()
 		})
 		if err != nil {
-			return 0, err
+			return err
 		}
 	}
-	in.sums = map[int64]uint32{last: sum}
-	return sum, nil
+	reach(math.MaxInt64)
+	return nil
 }

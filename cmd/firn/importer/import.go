@@ -56,6 +56,7 @@ type request struct {
 	noProgress       bool
 	dryRun           bool
 	acceptChanges    bool
+	snapshots        bool
 }
 
 // Command is `firn import`.
@@ -75,7 +76,8 @@ func Command() *cobra.Command {
 			"After a failure, run the same command again: it resumes where it stopped, and read_committed\n" +
 			"consumers see each row once. The cluster recognizes a file by its content, and an object by its key,\n" +
 			"size and ETag, as long as the topic exists (Apache Kafka: for a week after the last run that named it).\n" +
-			"Imports from standard input or a pipe cannot resume.\n\n" +
+			"A file that has grown continues, and one with another first row is new. If imported rows have changed,\n" +
+			"the command stops and names the choices. Imports from standard input or a pipe cannot resume.\n\n" +
 			"Invalid rows go to FILE.rejected with the reason, and the exit status is 3.",
 		Example: "  firn import flights flights.csv.gz --create --key tail --time time\n" +
 			"  firn import sales sales.csv --encoding latin1 --decimal comma --time day --time-format '%d/%m/%Y'\n" +
@@ -168,7 +170,9 @@ func (r *request) addSendingFlags(flags *pflag.FlagSet) {
 	r.transactionBytes = defaultTransactionBytes
 	flags.Var(&r.transactionBytes, "transaction-size", "commit after about this many bytes, and at least every 5s")
 	flags.BoolVar(&r.acceptChanges, "accept-changes", false,
-		"continue an unfinished file after its last committed row, even if the rows before have changed")
+		"continue a file after its last committed row, even if the rows before have changed")
+	flags.BoolVar(&r.snapshots, "snapshots", false,
+		"import all rows of a file that has changed or grown, as for a nightly snapshot")
 	flags.BoolVar(&r.dryRun, "dry-run", false, "read the files and report what would be imported, but change nothing")
 	flags.BoolVar(&r.noProgress, "no-progress", false, "do not show progress on a terminal")
 	r.sending.AddTransactionalFlags(flags)
@@ -187,6 +191,9 @@ func (j *job) settle(given func(flag string) bool) (err error) {
 	}
 	if j.partition != "" && j.repartition {
 		return errors.New("--partition and --repartition are mutually exclusive")
+	}
+	if j.snapshots && j.acceptChanges {
+		return errors.New("--snapshots and --accept-changes are mutually exclusive")
 	}
 	if j.clientOptions, err = j.sending.Options(); err != nil {
 		return err

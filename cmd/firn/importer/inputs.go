@@ -28,10 +28,10 @@ type input struct {
 	format    string // empty until the input has been opened
 
 	fingerprint
-	formerPath [5]byte          // the path of its entry, if a repair has renamed it
-	head       uint32           // the checksum of its first row, if the survey has read that
-	oldName    string           // the name of the content in a version 1 position; empty if it cannot have one
-	sums       map[int64]uint32 // the results of sumRows, by row
+	twin    *input           // an earlier input of this run that is the same file, and stands for this one
+	opening *opening         // nil unless its first rows have been read to find its entry
+	oldName string           // the name of the content in a version 1 position; empty if it cannot have one
+	sums    map[int64]uint32 // the results of sumRows, by row
 	placement
 	at, committed progress // after the last row sent, and in the last commit
 	firstStart    *int64   // after a retry, the records at which the first attempt started

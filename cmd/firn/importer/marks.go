@@ -52,11 +52,13 @@ type markList struct {
 	More  int32      `json:"more_pages,omitempty"` // number of further lists; set only in list 0
 }
 
-// lists splits m into lists that each fit one committed offset's metadata. It returns at least one list.
-func (m marks) lists() []markList {
-	lists := make([]markList, 1+max(len(m)-1, 0)/pageMarks)
+// lists splits m into lists that each fit one committed offset's metadata. It returns at least one list, which has up
+// to first ranges.
+func (m marks) lists(first int) []markList {
+	unused := pageMarks - first
+	lists := make([]markList, 1+max(unused+len(m)-1, 0)/pageMarks)
 	for i, partition := range slices.Sorted(maps.Keys(m)) {
-		to, one := &lists[i/pageMarks], m[partition]
+		to, one := &lists[(unused+i)/pageMarks], m[partition]
 		to.Marks = append(to.Marks, [4]int64{int64(partition), one.first, one.end, int64(one.epoch)})
 	}
 	lists[0].More = int32(len(lists) - 1)

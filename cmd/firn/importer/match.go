@@ -3,19 +3,14 @@ package importer
 import (
 	"cmp"
 	"context"
-	"fmt"
-	"os"
-	"strings"
-
-	"github.com/firnlog/firn/internal/breakage"
-	"github.com/firnlog/firn/internal/human"
+	"path/filepath"
+	"slices"
 )
 
 // placement says where the progress of an input is stored.
 type placement struct {
 	page  *page  // nil for a stream or a twin, and for a new file until the run has claimed it
 	entry *entry // in page
-	twin  *input // an earlier input of this run with the same content, which stands for this one
 	// changed is true if the entry is that of other content, of which the input may be a repaired or grown version.
 	changed bool
 	start   progress // where this run takes the input up
@@ -47,238 +42,228 @@ func (j *job) pending() (inputs []*input) {
 	return inputs
 }
 
+// findTwins finds the local files that the arguments name again through a symbolic link.
+func (j *job) findTwins() {
+	type target struct {
+		fingerprint
+		path string
+	}
+	counts, first := map[[8]byte]int{}, map[target]*input{}
+	for _, in := range j.inputs {
+		counts[in.content]++
+	}
+	for _, in := range j.inputs {
+		if counts[in.content] == 1 || in.remote() {
+			continue
+		}
+		if path, err := filepath.EvalSymlinks(in.files[0].Path()); err == nil {
+			key := target{fingerprint{variant: in.variant}, path}
+			if in.twin = first[key]; in.twin == nil {
+				first[key] = in
+			}
+		}
+	}
+}
+
 type storedEntry struct {
 	page *page
 	*entry
 }
 
-// indexEntries indexes each entry by its content with its variant, its content with its path, and its path alone.
-func indexEntries(pages []*page) map[fingerprint]storedEntry {
-	index := map[fingerprint]storedEntry{}
+// entryIndex has the entries by their content with its variant, and by their path alone.
+type entryIndex map[fingerprint][]storedEntry
+
+func indexEntries(pages []*page) entryIndex {
+	index := entryIndex{}
+	add := func(key fingerprint, e storedEntry) { index[key] = append(index[key], e) }
 	for _, g := range pages {
 		for _, e := range g.entries {
-			e.user = nil
-			index[fingerprint{content: e.content, variant: e.variant}] = storedEntry{g, e}
-			if e.path == [5]byte{} { // another file has taken its place
-				continue
-			}
-			index[fingerprint{content: e.content, path: e.path}] = storedEntry{g, e}
-			if known := index[fingerprint{path: e.path}]; known.entry == nil || known.done && (!e.done || e.cut) {
-				index[fingerprint{path: e.path}] = storedEntry{g, e}
+			e.user, e.replaced = nil, false
+			if add(fingerprint{content: e.content, variant: e.variant}, storedEntry{g, e}); e.path != [5]byte{} {
+				add(fingerprint{path: e.path}, storedEntry{g, e})
 			}
 		}
 	}
 	return index
 }
 
-// match finds the inputs' entries in pages, and returns the pages that this run uses, in the order of the inputs.
-func (j *job) match(pages []*page) (used []*page) {
-	index := indexEntries(pages)
-	for _, in := range j.matchContent(index) {
-		// A local file that has changed after its whole import is a new file, such as a nightly snapshot.
-		known := index[fingerprint{path: cmp.Or(in.formerPath, in.path)}]
-		if known.entry != nil && (!known.done || known.cut || in.remote() || in.sink != nil) && in.take(known) {
-			in.changed = true
+// atPath returns the entries with an input's path that no input has and that fit.
+func (x entryIndex) atPath(in *input, fit func(*entry) bool) (found []storedEntry) {
+	for _, e := range x[fingerprint{path: in.path}] {
+		if e.user == nil && fit(e.entry) {
+			found = append(found, e)
 		}
 	}
-	seen := map[*page]bool{}
-	for _, in := range j.inputs {
-		if in.begin(); in.page != nil && !seen[in.page] {
-			used, seen[in.page] = append(used, in.page), true
-		}
-	}
-	return used
+	return found
 }
 
-// matchContent finds the entries of the inputs that have not changed, and returns the other inputs.
-func (j *job) matchContent(index map[fingerprint]storedEntry) (unknown []*input) {
-	first := map[fingerprint]*input{}
-	var rest []*input
+// withContent returns the entries with an input's content, starting with one that no input has.
+func (x entryIndex) withContent(in *input) []storedEntry {
+	keys := []fingerprint{{content: in.content, variant: in.variant}}
+	if in.sink == nil { // an earlier run may have read the file without its directory fields
+		keys = append(keys, fingerprint{content: in.content})
+	}
+	for _, key := range keys {
+		for found := x[key]; len(found) > 0; found = x[key] {
+			if found[0].user == nil {
+				return found
+			}
+			x[key] = found[1:]
+		}
+	}
+	return nil
+}
+
+// match finds the inputs' entries in pages, and returns the pages that this run uses, in the order of the inputs. An
+// entry stays with the file at its path, if that is a version of its file. Only the others can be those of moved files.
+func (j *job) match(ctx context.Context, pages []*page) (used []*page, err error) {
+	index := indexEntries(pages)
+	j.matchUnchanged(index)
+	if !j.snapshots {
+		isMoved := func(in *input) bool { return index.withContent(in) != nil }
+		if err := j.matchChanged(ctx, index, slices.DeleteFunc(j.unplaced(), isMoved)); err != nil {
+			return nil, err
+		}
+	}
+	for _, in := range j.unplaced() {
+		j.takeUnchanged(in, index.withContent(in))
+	}
+	if err := j.matchChanged(ctx, index, j.unplaced()); err != nil {
+		return nil, err
+	}
+	if err := j.matchRenamed(ctx, pages); err != nil {
+		return nil, err
+	}
+	seen := map[*page]bool{nil: true}
+	use := func(g *page) {
+		if !seen[g] {
+			used, seen[g] = append(used, g), true
+		}
+	}
 	for _, in := range j.inputs {
-		key := fingerprint{content: in.content, variant: in.variant}
-		if in.placement = (placement{twin: first[key]}); in.stream != nil || in.twin != nil {
+		if in.entry == nil && in.twin == nil {
+			in.takeChanged(index.atPath(in, func(e *entry) bool { return e.records == 0 }))
+		}
+		for _, e := range index.atPath(in, func(*entry) bool { return j.snapshots }) {
+			e.replaced = true
+			use(e.page)
+		}
+		in.begin()
+		use(in.page)
+	}
+	return used, nil
+}
+
+// unplaced returns the files that have no entry so far.
+func (j *job) unplaced() (inputs []*input) {
+	for _, in := range j.inputs {
+		if in.entry == nil && in.twin == nil && in.stream == nil {
+			inputs = append(inputs, in)
+		}
+	}
+	return inputs
+}
+
+// matchUnchanged finds the entries of the inputs that have the same path and content as in an earlier run.
+func (j *job) matchUnchanged(index entryIndex) {
+	for _, in := range j.inputs {
+		if in.placement = (placement{}); in.stream != nil || in.twin != nil {
 			continue
 		}
-		first[key] = in
-		switch known, single := index[key], j.singles[in]; {
-		case single != nil && (known.entry == nil || !known.done):
+		same := index.atPath(in, func(e *entry) bool { return e.content == in.content })
+		if single := j.singles[in]; single != nil && (len(same) == 0 || !same[0].done) {
 			in.placeSingle(*single)
-		case in.take(known):
-			in.entry.path = in.path // the file may have moved
-		default:
-			rest = append(rest, in)
+		} else {
+			j.takeUnchanged(in, same)
 		}
 	}
-	for _, in := range rest {
-		// An earlier run may have read the file without its directory fields, or in another layout.
-		if !in.take(index[fingerprint{content: in.content, path: in.path}]) &&
-			(in.sink != nil || !in.take(index[fingerprint{content: in.content}])) {
-			unknown = append(unknown, in)
-		} else if len(in.constants) > 0 && in.entry.variant == [4]byte{} {
-			j.noteWithoutFields(in)
-		}
-	}
-	return unknown
 }
 
-// findRenamed looks for repaired files that have another path now, as on another machine. Such a file is new, and
-// begins with the committed rows of a partial entry that no input has. The survey has read its first row.
-func (j *job) findRenamed(ctx context.Context, pages []*page) (found bool, err error) {
+// takeUnchanged gives the input the first of some entries with its content, if there is one.
+func (j *job) takeUnchanged(in *input, entries []storedEntry) {
+	if len(entries) == 0 {
+		return
+	}
+	if in.take(entries[0]); len(in.constants) > 0 && in.entry.variant == [4]byte{} {
+		j.noteWithoutFields(in)
+	}
+}
+
+// takeChanged gives the input the first of some entries with other content, if there is one.
+func (in *input) takeChanged(entries []storedEntry) {
+	if len(entries) > 0 {
+		in.take(entries[0])
+		in.changed = true
+	}
+}
+
+func (in *input) take(e storedEntry) { in.page, in.entry, e.user = e.page, e.entry, in }
+
+// mayContinue reports whether other content can continue an entry. A finished snapshot is followed by a whole new one.
+func (j *job) mayContinue(e *entry) bool { return e.records > 0 && !(j.snapshots && e.done) }
+
+// matchChanged gives each input the entry with its path that it continues. If there is none, an entry with the same
+// first row makes it a changed file, which settleChanged rejects.
+func (j *job) matchChanged(ctx context.Context, index entryIndex, inputs []*input) error {
+	inputs = slices.DeleteFunc(inputs, func(in *input) bool { return index.atPath(in, j.mayContinue) == nil })
+	defer fetchAhead(ctx, slices.DeleteFunc(slices.Clone(inputs), func(in *input) bool { return in.opening != nil }))()
+	for _, in := range inputs {
+		entries := index.atPath(in, j.mayContinue)
+		alike, err := j.compare(ctx, in, func() []storedEntry { return entries })
+		if err != nil {
+			return err
+		}
+		if in.takeChanged(in.continued(alike)); in.entry != nil || j.snapshots || len(in.opening.texts) == 0 {
+			continue
+		}
+		if slices.ContainsFunc(entries, storedEntry.knowsFirstRow) { // the others are those of older files
+			alike = slices.DeleteFunc(alike, func(e storedEntry) bool { return !e.knowsFirstRow() })
+		}
+		in.takeChanged(alike)
+	}
+	return nil
+}
+
+// matchRenamed looks for files that have both another path and other content, as after the rotation of a log, or a
+// repair on another machine. Such a file begins with the committed rows of an entry that no input has. It waits for the
+// survey, which reads the first rows of many files anyway.
+func (j *job) matchRenamed(ctx context.Context, pages []*page) error {
+	missing := map[uint32][]storedEntry{}
 	for _, g := range pages {
 		for _, e := range g.entries {
-			if e.user != nil || !e.isPartial() {
-				continue
-			}
-			for _, in := range j.inputs {
-				if in.head != e.head || in.variant != e.variant || in.entry != nil || in.twin != nil || in.stream != nil {
-					continue
-				}
-				sum, err := j.sumRows(ctx, in, e.row)
-				if err != nil {
-					return false, fmt.Errorf("%s: %w", in.name, err)
-				}
-				if sum == e.sum {
-					in.formerPath, in.entry, e.user, found = e.path, e, in, true
-					break
-				}
-			}
-			if e.user == nil && !e.done && g.committed.Owner == j.runName {
-				j.noteOnce("an earlier run of this command has sent " + human.Count(int(e.records), "row") + " of a file " +
-					"that is now missing; if that file has been changed and renamed, they are sent again")
+			if key := cmp.Or(e.first, e.head); j.surveyed && e.user == nil && key != 0 && j.mayContinue(e) {
+				missing[key] = append(missing[key], storedEntry{g, e})
 			}
 		}
 	}
-	return found, nil
-}
-
-// take gives an entry to the input, unless there is none or another input has it.
-func (in *input) take(known storedEntry) bool {
-	if known.entry == nil || known.user != nil {
-		return false
-	}
-	in.page, in.entry, known.user = known.page, known.entry, in
-	return true
-}
-
-// compareChanged lets a changed file continue if the rows that were committed are the same. Otherwise it is a new file,
-// or an error if its import had not finished.
-func (j *job) compareChanged(ctx context.Context) error {
-	var changed []*input
-	for _, in := range j.inputs {
-		if in.changed && in.entry.records > 0 && in.sums == nil {
-			changed = append(changed, in)
-		}
-	}
-	defer fetchAhead(ctx, changed)()
-	for _, in := range j.inputs {
-		if !in.changed {
-			continue
-		}
-		e := in.entry
-		if e.records == 0 {
-			e.progress = progress{}
-		} else if sum, err := j.sumRows(ctx, in, e.row); err != nil {
-			return fmt.Errorf("%s: %w", in.name, err)
-		} else if sum != e.sum && (e.done || !j.acceptChanges) {
-			if err := j.separate(in); err != nil {
-				return err
-			}
-			continue
-		} else {
-			e.sum = sum
-		}
-		if before := *in; e.rejected > 0 && !j.dryRun {
-			// The name of the file of rejected rows may depend on the content. An earlier attempt may have renamed it.
-			before.fingerprint = e.fingerprint
-			_ = os.Rename(rejectedName(&before, j.rejected), rejectedName(in, j.rejected))
-		}
-		e.fingerprint, e.progress, in.changed = in.fingerprint, e.reopened(), false
-		in.begin()
-	}
-	return nil
-}
-
-// separate makes a new file of an input whose rows are not those of its entry.
-func (j *job) separate(in *input) error {
-	e := in.entry
-	if !e.done {
-		return fmt.Errorf("%s: it has changed within the %s that an earlier run has committed, up to line or row %d. "+
-			"Pass --accept-changes to continue after that row, or give the file another name to import it from its first row",
-			in.name, human.Count(int(e.records), "record"), e.row)
-	}
-	e.path = [5]byte{}
-	j.noteOnce(in.name + ": it has changed since it was imported, so it counts as a new file")
-	in.entry.user, in.placement = nil, placement{}
-	in.begin()
-	return nil
-}
-
-// checkLosses verifies that the topic still has the records of the pages. If all records of a page are lost, it resets
-// the page so that its files are imported again. A partial loss is an error.
-func (j *job) checkLosses(p *producer, pages []*page) error {
-	losses := make([]loss, len(pages))
-	err := p.ask("compare the position with the log", func() (err error) {
-		a := p.newAudit()
-		for i, g := range pages {
-			if g.committed.Records > 0 && !breakage.ImportTrustsPosition {
-				if losses[i], err = a.findLoss(g.ledger, j.topic.partitions); err != nil {
-					return err
-				}
-				p.alive()
-			}
-		}
+	if len(missing) == 0 {
 		return nil
-	})
-	if err != nil {
+	}
+	inputs := slices.DeleteFunc(j.unplaced(), func(in *input) bool { return in.remote() && in.opening == nil })
+	if err := j.readOpenings(ctx, inputs); err != nil {
 		return err
 	}
-	var cause string
-	var groups []string
-	var torn []*input
-	for i, g := range pages {
-		switch found := losses[i]; {
-		case found.whole:
-			j.noteOnce(fmt.Sprintf("%s: the topic has lost all %d records of earlier runs, so they are sent again",
-				namesOf(g.users(), 3), g.committed.Records))
-			g.reset()
-		case found.cause != "":
-			cause, groups, torn = found.cause, append(groups, g.group), append(torn, g.users()...)
-		case found.doubt:
-			j.noteOnce("the position of an earlier release does not show whether an unclean election has lost its records")
+	alike := map[*input][]storedEntry{}
+	for _, in := range inputs {
+		found, err := j.compare(ctx, in, func() (entries []storedEntry) {
+			for _, key := range append([]uint32{in.opening.head}, in.opening.texts...) {
+				entries = append(entries, missing[key]...)
+			}
+			return slices.DeleteFunc(entries, func(e storedEntry) bool {
+				return e.user != nil || e.variant != in.variant || in.remote() && !e.isPartial()
+			})
+		})
+		if err != nil {
+			return err
 		}
+		in.takeChanged(in.continued(found))
+		alike[in] = found
 	}
-	if cause == "" {
-		return nil
+	// Files with different names may well share a first row. But one with rejected rows is likely to be corrected.
+	for _, in := range j.unplaced() {
+		in.takeChanged(slices.DeleteFunc(alike[in], func(e storedEntry) bool {
+			return e.user != nil || e.reopened().rejected == 0 || j.snapshots
+		}))
 	}
-	repeat := "repeat this command"
-	if j.found == connectLayout || j.found == dumpLayout { // the deleted pages may be the only ones that know the layout
-		repeat += " with --layout " + string(j.found)
-	}
-	return fmt.Errorf("%s: %s. To send all their rows again, which repeats those that the topic has kept, run "+
-		"`firn group delete %s` and %s. Otherwise omit these files, or import into a new topic",
-		namesOf(torn, pageFiles), cause, strings.Join(groups, " "), repeat)
-}
-
-// reset forgets the progress of all files in the page.
-func (g *page) reset() {
-	g.committed, g.marks = position{}, nil
-	for _, e := range g.entries {
-		if e.progress = (progress{}); e.user != nil {
-			e.user.begin()
-		}
-	}
-}
-
-// namesOf lists up to limit inputs: the first ones and the last.
-func namesOf(inputs []*input, limit int) string {
-	var names []string
-	for i, in := range inputs {
-		switch {
-		case i < limit-1 || i == len(inputs)-1:
-			names = append(names, in.name)
-		case i == limit-1:
-			names = append(names, fmt.Sprintf("%d more", len(inputs)-limit))
-		}
-	}
-	return strings.Join(names, ", ")
+	return nil
 }

@@ -61,10 +61,12 @@ func TestRepairedFileWithOtherRowsStopsTheRun(t *testing.T) {
 	before := u.result("t f.gz --create", 1, "truncated").Records
 	lines := strings.SplitAfter(manyRows("a"), "\n")
 	lines[5], lines[6] = lines[6], lines[5]
-	for _, rows := range []string{manyRows("b"), strings.Join(lines, ""), lines[0]} {
+	for _, rows := range []string{lines[0] + manyRows("b"), strings.Join(lines, ""), lines[0]} {
 		save(t, "f.gz", zipped(rows))
-		u.firn("import t f.gz", 1, "f.gz: it has changed within the", "another name")
+		u.firn("import t f.gz", 1, "f.gz: it has changed within the", "--snapshots")
 	}
+	save(t, "f.gz", zipped(manyRows("b")))
+	u.firn("import t f.gz --dry-run", 0, "warning: it counts as a new file", "has stopped after")
 	save(t, "f.gz", whole)
 	if result := u.result("t f.gz", 0); result.Earlier != before || result.Records != 30_000-before {
 		t.Errorf("%+v", result)
@@ -98,15 +100,6 @@ func TestRepairedLastRowIsImportedAlone(t *testing.T) {
 	if rejected, _ := os.ReadFile("f.rejected"); strings.Count(string(rejected), "\n") != 2 || !strings.Contains(string(rejected), "worse") {
 		t.Errorf("rejected:\n%s", rejected)
 	}
-}
-
-func TestChangedFileIsNewAfterItsWholeImport(t *testing.T) {
-	u := newUser(t)
-	save(t, "today", "n\n1\n")
-	u.firn("import t today --create --value n", 0)
-	save(t, "today", "n\n1\n2\n")
-	u.firn("import t today --value n", 0)
-	u.has("t", "%v", "1\n1\n2\n")
 }
 
 func TestChangedObjectAddsOnlyRowsThatAreNew(t *testing.T) {

@@ -15,8 +15,7 @@ import (
 )
 
 const (
-	// pageFiles is the number of files in a page. Their entries take 2 to 3 KB, which leaves space for one list of offset
-	// ranges within the default offset.metadata.max.bytes.
+	// pageFiles is the number of files in a page. Their entries take up to 3.4 KB of metadataBytes.
 	pageFiles = 60
 	// pageBytes is the size of the files after which a run starts another page. It limits what must be sent again after a
 	// loss within a page.
@@ -31,6 +30,7 @@ type progress struct {
 	row               int64  // the number of the last row that was sent or rejected
 	sum               uint32 // the checksum of the rows up to it
 	head              uint32 // the checksum of the first row, which finds a repaired file under another name
+	first             uint32 // the textSum of the first row that became a record; 0 if it is unknown
 	records, rejected int64
 	rejectedBytes     int64 // the size of the file of rejected rows
 	// cut is true if the last row read was rejected. It may be the beginning of a row in a truncated file, so it counts
@@ -55,8 +55,9 @@ func (at progress) isPartial() bool { return at.records > 0 && (!at.done || at.c
 type entry struct {
 	fingerprint
 	progress
-	format string // empty until a row has been read
-	user   *input // the input of this run that has the entry, or nil
+	format   string // empty until a row has been read
+	user     *input // the input of this run that has the entry, or nil
+	replaced bool   // this run has a newer snapshot at the entry's path, and removes the entry
 }
 
 // page is a ledger with the entries of several inputs. Only the run that its position names as the owner may write to
@@ -78,6 +79,11 @@ func (g *page) users() (inputs []*input) {
 	return inputs
 }
 
+// withUsers returns the pages in which an input of this run has an entry.
+func withUsers(pages []*page) []*page {
+	return slices.DeleteFunc(slices.Clone(pages), func(g *page) bool { return g.users() == nil })
+}
+
 // prepare sets the ledger's next position from the entries. run owns the page as long as it has a file to finish there.
 func (g *page) prepare(run string) *ledger {
 	if g.single {
@@ -87,13 +93,16 @@ func (g *page) prepare(run string) *ledger {
 		return g.ledger
 	}
 	next := position{Version: pageVersion, Layout: g.layout, Done: true}
-	var files []byte
+	var files, firsts []byte
 	for _, e := range g.entries {
 		if !e.done && e.user != nil {
 			next.Owner = run
 		}
 		next.Records, next.Rejected, next.Done = next.Records+e.records, next.Rejected+e.rejected, next.Done && e.done
-		files = e.append(files)
+		files, firsts = e.append(files), binary.BigEndian.AppendUint32(firsts, e.first)
+	}
+	if slices.ContainsFunc(g.entries, func(e *entry) bool { return e.first != 0 }) {
+		next.Firsts = base64.RawStdEncoding.EncodeToString(firsts)
 	}
 	next.row, next.Marked, next.Files = next.Records, next.Records, base64.RawStdEncoding.EncodeToString(files)
 	g.next = next
@@ -137,9 +146,10 @@ func (e *entry) append(to []byte) []byte {
 
 var errInvalidPage = errors.New("its list of files is invalid: --id NAME starts from the first row")
 
-func parseEntries(text string) (entries []*entry, err error) {
-	rest, err := base64.RawStdEncoding.DecodeString(text)
-	valid := err == nil
+func parseEntries(at position) (entries []*entry, err error) {
+	rest, err := base64.RawStdEncoding.DecodeString(at.Files)
+	firsts, firstsErr := base64.RawStdEncoding.DecodeString(at.Firsts)
+	valid := err == nil && firstsErr == nil
 	take := func(to []byte) {
 		n := copy(to, rest)
 		rest, valid = rest[n:], valid && n == len(to)
@@ -165,6 +175,9 @@ func parseEntries(text string) (entries []*entry, err error) {
 		if e.isPartial() {
 			take(sum[:])
 			e.head = binary.BigEndian.Uint32(sum[:])
+		}
+		if len(firsts) >= 4 {
+			e.first, firsts = binary.BigEndian.Uint32(firsts), firsts[4:]
 		}
 		entries = append(entries, e)
 	}
@@ -233,7 +246,7 @@ func (p *producer) readPagesOf(groups []string) ([]*page, error) {
 	pages := make([]*page, len(ledgers))
 	for i, l := range ledgers {
 		pages[i] = &page{ledger: l, layout: l.committed.Layout}
-		if pages[i].entries, err = parseEntries(l.committed.Files); err != nil {
+		if pages[i].entries, err = parseEntries(l.committed); err != nil {
 			return nil, fmt.Errorf("read the position in group %s: %w", l.group, err)
 		}
 	}

@@ -1,12 +1,30 @@
 package importer
 
 import (
+	"maps"
 	"math"
 	"os"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
 )
+
+// Release 0.7 ignores these fields.
+func TestPageKeepsTheFormatOfItsOptionalFields(t *testing.T) {
+	entries := []*entry{{progress: progress{row: 1, records: 1, first: 0x01020304, done: true}}, {}}
+	g := &page{ledger: new(ledger), entries: entries, layout: plainLayout}
+	golden, _ := os.ReadFile("testdata/page-v2-optional.golden")
+	if got := g.prepare("").next.metadata(nil)[0] + "\n"; got != string(golden) {
+		t.Error(got)
+	}
+	at, err := parsePosition(1, string(golden), pageVersion)
+	parsed, _ := parseEntries(at)
+	if err != nil || at != g.next || !slices.EqualFunc(parsed, entries, func(a, b *entry) bool { return *a == *b }) {
+		t.Errorf("%+v, %v", at, err)
+	}
+}
 
 func TestPageKeepsItsFormat(t *testing.T) {
 	golden, err := os.ReadFile("testdata/page-v2.golden")
@@ -22,9 +40,9 @@ func TestPageKeepsItsFormat(t *testing.T) {
 	}
 	in := inputs[0]
 	copy(in.path[:], hashOf("/data/day=1/a"))
-	sum, err := j.sumRows(t.Context(), in, 2)
+	err = j.sumRows(t.Context(), in, []int64{2})
 	entries := []*entry{
-		{fingerprint: in.fingerprint, format: in.format, progress: progress{row: 2, sum: sum, records: 1, done: true}},
+		{fingerprint: in.fingerprint, format: in.format, progress: progress{row: 2, sum: in.sums[2], records: 1, done: true}},
 		{fingerprint: fingerprint{content: [8]byte{9}}, user: in,
 			progress: progress{row: 1000, sum: 7, head: 5, records: 990, rejected: 3, rejectedBytes: 200, cut: true}},
 	}
@@ -34,10 +52,10 @@ func TestPageKeepsItsFormat(t *testing.T) {
 		t.Errorf("%s%v", got, err)
 	}
 	entries[1].user = nil
-	if parsed, err := parseEntries(l.next.Files); err != nil || !slices.EqualFunc(parsed, entries, func(a, b *entry) bool { return *a == *b }) {
+	if parsed, err := parseEntries(l.next); err != nil || !slices.EqualFunc(parsed, entries, func(a, b *entry) bool { return *a == *b }) {
 		t.Errorf("%+v, %v", parsed, err)
 	}
-	if _, err := parseEntries(l.next.Files[:len(l.next.Files)-4]); err == nil {
+	if _, err := parseEntries(position{Files: l.next.Files[:len(l.next.Files)-4]}); err == nil {
 		t.Error("a truncated list is accepted")
 	}
 }
@@ -45,7 +63,7 @@ func TestPageKeepsItsFormat(t *testing.T) {
 func TestPageFitsTheDefaultMetadataSize(t *testing.T) {
 	const rows = 1<<28 - 1
 	large := &entry{fingerprint: fingerprint{variant: [4]byte{1}}, user: new(input),
-		progress: progress{done: true, row: 2 * rows, records: rows, rejected: rows, rejectedBytes: rows}}
+		progress: progress{done: true, first: 1, row: 2 * rows, records: rows, rejected: rows, rejectedBytes: rows}}
 	wide := marks{}
 	for partition := range int32(pageMarks + 1) {
 		wide[10_000+partition] = mark{1e12, 1e12, math.MaxInt32}
@@ -53,7 +71,14 @@ func TestPageFitsTheDefaultMetadataSize(t *testing.T) {
 	g := &page{ledger: new(ledger), entries: slices.Repeat([]*entry{large}, pageFiles), layout: keptPlainLayout}
 	g.entries[0] = &entry{user: new(input), progress: progress{row: rows, records: rows}}
 	run := (&job{request: new(request)}).nameRun()
-	if text := g.prepare(run).next.metadata(wide)[0]; len(text) > 4096 || !strings.Contains(text, run) {
-		t.Errorf("%d bytes: %s", len(text), text)
+	offsets := map[int32]kadm.OffsetResponse{}
+	for n, text := range g.prepare(run).next.metadata(wide) {
+		if len(text) > 4096 || n == 0 && !strings.Contains(text, run) {
+			t.Errorf("%d bytes: %s", len(text), text)
+		}
+		offsets[int32(n)] = kadm.OffsetResponse{Offset: kadm.Offset{Metadata: text}}
+	}
+	if got, incomplete := parseMarks(offsets); incomplete || !maps.Equal(got, wide) {
+		t.Errorf("the marks are %v", got)
 	}
 }

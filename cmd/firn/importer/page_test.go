@@ -68,11 +68,13 @@ func TestPagesAreRenewedByEachRunThatUsesThem(t *testing.T) {
 	}
 }
 
-func TestPagesSkipAnEqualFileWithoutCountingItAsEarlier(t *testing.T) {
+func TestPagesSkipALinkWithoutCountingItAsEarlier(t *testing.T) {
 	u := newUser(t)
 	save(t, "a.json", `{"n":1}`)
-	save(t, "b.json", `{"n":1}`)
-	result := u.result("t a.json b.json --create", 0, "b.json: skipped", "from a.json")
+	if err := os.Symlink("a.json", "b.json"); err != nil {
+		t.Fatal(err)
+	}
+	result := u.result("t a.json b.json --create", 0, "b.json: skipped", "as a.json")
 	if result.Records != 1 || result.Earlier != 0 || len(result.Files) != 2 || !result.Files[1].Done {
 		t.Errorf("%+v", result)
 	}

@@ -13,6 +13,8 @@ const (
 	// singleVersion is the position of a Writer, or of one file outside a page. pageVersion is that of a page.
 	singleVersion = 1
 	pageVersion   = 2
+	// metadataBytes is the default offset.metadata.max.bytes.
+	metadataBytes = 4096
 )
 
 // position is the progress that one consumer group stores. It is the group's committed offset, with the exported fields
@@ -35,6 +37,7 @@ type position struct {
 	Owner  string `json:"owner,omitempty"`
 	Layout layout `json:"layout,omitempty"`
 	Files  string `json:"files,omitempty"`
+	Firsts string `json:"firsts,omitempty"` // apart from Files, so that 0.7 can read those
 }
 
 func parsePosition(offset int64, metadata string, version int) (position, error) {
@@ -48,9 +51,16 @@ func parsePosition(offset int64, metadata string, version int) (position, error)
 
 // metadata encodes the position and the imported offset ranges m as offset commit metadata. texts[n] belongs to
 // partition n; there is more than one text only if m needs several lists.
-func (p position) metadata(m marks) (texts []string) {
+func (p position) metadata(m marks) []string {
+	if texts := p.encode(m.lists(pageMarks)); len(texts[0]) <= metadataBytes {
+		return texts
+	}
+	return p.encode(m.lists(1))
+}
+
+func (p position) encode(lists []markList) (texts []string) {
 	p.Version = max(p.Version, singleVersion)
-	for n, one := range m.lists() {
+	for n, one := range lists {
 		var document any = one
 		if n == 0 {
 			document = struct {

@@ -38,6 +38,7 @@ type job struct {
 	inputs    []*input
 	runName   string             // the transactional id; empty until the topic exists
 	resuming  bool               // inputs has only the unfinished ones, which the run claims again after an outage
+	surveyed  bool               // the first rows have been checked
 	singles   map[*input]*ledger // the version 1 positions
 	counted   []marks            // the offset ranges of all positions that the run has read
 
@@ -103,7 +104,7 @@ func (j *job) start(ctx context.Context) (p *producer, err error) {
 	}
 	switch {
 	case j.dryRun:
-		err = j.settleProgress(ctx, reader, h.pages, h.used)
+		err = j.settleProgress(reader, h.pages, h.used)
 	case j.found == dumpLayout, slices.ContainsFunc(j.inputs, func(in *input) bool { return in.stream == nil }):
 		err = j.retryOutages(ctx, j.note, func() (err error) {
 			p, err = j.claim(ctx, reader)
@@ -134,17 +135,19 @@ func (j *job) examine(ctx context.Context, reader *producer, exists bool) (h his
 	if err := j.chooseLayout(ctx, h); err != nil {
 		return h, found, err
 	}
-	h.used = j.match(h.pages)
+	j.findTwins()
+	if h.used, err = j.match(ctx, h.pages); err != nil {
+		return h, found, err
+	}
 	j.recallLayout()
 	j.sizing = !exists && j.partitions == -1
 	if found, err = j.survey(ctx); err != nil {
 		return h, found, err
 	}
 	j.found = cmp.Or(j.found, plainLayout) // it is empty if no file has rows
-	if renamed, err := j.findRenamed(ctx, h.pages); err != nil {
+	j.surveyed = true
+	if h.used, err = j.match(ctx, h.pages); err != nil {
 		return h, found, err
-	} else if renamed {
-		h.used = j.match(h.pages)
 	}
 	j.noteLayout()
 	return h, found, nil
@@ -203,15 +206,14 @@ func (j *job) noteSkipped() {
 		switch {
 		case in.twin != nil:
 			if twins++; twins <= namedSkips {
-				j.note(fmt.Sprintf("%s: skipped, because this content is already imported from %s; a separate command with "+
-					"--id NAME imports it again", in.name, in.twin.name))
+				j.note(fmt.Sprintf("%s: skipped, because it is the same file as %s", in.name, in.twin.name))
 			}
 		case in.start.done:
 			done = append(done, in)
 		}
 	}
 	if twins > namedSkips {
-		j.note(fmt.Sprintf("%d files in total are skipped, because they have the content of another", twins))
+		j.note(fmt.Sprintf("%d files in total are skipped, because symbolic links name them twice", twins))
 	}
 	if len(done) > namedSkips {
 		j.note(fmt.Sprintf("%d files are already imported; --id NAME imports them again", len(done)))

@@ -204,7 +204,7 @@ func (s *sender) advance(c *chunk) (progress, error) {
 		return at, err
 	}
 	if c.first {
-		at.head = c.firstSum
+		at.head, at.first = c.firstSum, c.firstRecord
 	}
 	if at.cut { // the row was not the last after all
 		at.sum, at.rejectedBytes = at.sum+s.rejects.cutSum, s.rejects.size

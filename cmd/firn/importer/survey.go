@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io"
 	"runtime"
 	"slices"
@@ -147,7 +146,10 @@ func (j *job) surveyRows(ctx context.Context, in *input, whole bool, found *surv
 	if errors.Is(err, io.EOF) {
 		return nil
 	}
-	switch found.hasRows = err == nil; {
+	if found.hasRows = err == nil; found.hasRows && j.runName != "" && in.entry == nil && in.stream == nil {
+		err = in.readOpening(piece) // for matchRenamed
+	}
+	switch {
 	case err != nil:
 		return err
 	case in.start.done && !in.reader.Dump:
@@ -185,9 +187,7 @@ func (j *job) surveyFirstRows(in *input, piece *rowfile.Piece, found *survey) er
 	)
 	alike := m.time == noField && m.partition == noField && (in.sink != nil || !reader.Exported)
 	err := reader.Decode(piece, func(row *rowfile.Row) error {
-		if fields.add(row); good == 0 && fault == nil {
-			in.head = rowSum(crc32.MakeTable(crc32.Castagnoli), row)
-		}
+		fields.add(row)
 		if err := m.apply(in, row, &record); err != nil {
 			fault = cmp.Or(fault, fmt.Errorf("%s %d: %w", reader.Unit(), row.Number, err))
 			return nil

@@ -1,0 +1,127 @@
+//go:build integration
+
+package importer
+
+import (
+	"os"
+	"strings"
+	"testing"
+)
+
+func TestGrownFileContinuesAndAnotherFirstRowIsNew(t *testing.T) {
+	u := newUser(t)
+	for _, step := range []struct{ content, says string }{
+		{"n\n1\n", "imported 1 record"}, {"n\n1\n2\n", "resuming after line 2"}, {"n\n3\n2\n", "counts as a new file"},
+		{"n\n", "imported 0 records"}, {"n\n3\n2\n4\n", "imported 1 record"},
+	} {
+		save(t, "today.csv", step.content)
+		u.firn("import t today.csv --create --value n", 0, step.says)
+	}
+	u.has("t", "%v", "1\n2\n3\n2\n4\n")
+}
+
+func TestChangedRowsAreRefusedWithTheChoices(t *testing.T) {
+	u := newUser(t)
+	for topic, versions := range map[string][2]string{
+		"edited":          {"n,m\n1,a\n2,b\n", "n,m\n1,a\n2,c\n3,d\n"},
+		"corrected":       {"n,m\n1,a\n2\n0,b\n", "n,m\n1,a\n2,c\n0,b\n3,d\n"},
+		"first-corrected": {"n,m\n1\n2,b\n0,b\n", "n,m\n1,a\n2,b\n0,b\n3,d\n"},
+	} {
+		line := "import " + topic + " f.csv --create --value n --header-line 1"
+		save(t, "f.csv", versions[0])
+		u.try(line)
+		save(t, "f.csv", versions[1])
+		for _, flag := range []string{"", " --dry-run"} {
+			u.firn(line+flag, 1, "f.csv: it has changed", "--accept-changes", "--snapshots")
+		}
+		u.try(line + " --accept-changes")
+		if u.try(line); u.count(topic) != 3 {
+			t.Errorf("%s has %d records", topic, u.count(topic))
+		}
+	}
+}
+
+func TestSnapshotsArriveWholeAndOnce(t *testing.T) {
+	s := newSite(t)
+	for _, content := range []string{"n\n1\n", "n\n1\n2\n", "n\n1\n3\n", "n\n1\n2\n"} {
+		save(t, "all.csv", content)
+		s.firn("import t all.csv --create --value n --snapshots", 0)
+		s.firn("import t all.csv --value n --snapshots", 0, "imported 0 records")
+	}
+	s.has("t", "%v", "1\n1\n2\n1\n3\n1\n2\n")
+	if groups := s.groups(); len(groups) != 1 {
+		t.Errorf("the positions of replaced snapshots remain: %v", groups)
+	}
+}
+
+func TestRotatedLogContinuesUnderItsNewName(t *testing.T) {
+	u := newUser(t)
+	const line = "import t d --create --value n"
+	save(t, "d/log", "n\n1\n")
+	u.firn(line, 0)
+	save(t, "d/log.1", "n\n1\n2\n")
+	save(t, "d/log", "n\n3\n")
+	u.firn(line, 0, "d/log.1: its first 1 record came from a file with another path")
+	save(t, "d/log.2", "n\n1\n2\n")
+	save(t, "d/log.1", "n\n3\n")
+	save(t, "d/log", "n\n4\n")
+	u.firn(line, 0, "imported 1 record")
+	u.has("t", "%v", "1\n3\n2\n4\n")
+}
+
+func TestEqualContentIsAMovedFileOnlyIfTheOldPathIsGone(t *testing.T) {
+	s := newSite(t)
+	const line = "import t d --create"
+	save(t, "d/b.json", `{"n":1}`)
+	save(t, "d/c.json", `{"n":1}`)
+	s.firn(line, 0, "imported 2 records")
+	save(t, "d/a.json", `{"n":1}`)
+	s.firn(line, 0, "imported 1 record")
+	s.must(os.Rename("d/b.json", "d/e.json"))
+	s.must(os.Symlink("e.json", "d/latest.json"))
+	s.firn(line, 0, "imported 0 records", "d/latest.json: skipped, because it is the same file as d/e.json")
+	s.must(os.Rename("d", "moved"))
+	s.firn("import t moved", 0, "imported 0 records", "3 in earlier runs")
+}
+
+func TestCopyDoesNotHideAChangeOfItsOriginal(t *testing.T) {
+	u := newUser(t)
+	save(t, "d/b.csv", "n\n1\n2\n")
+	u.firn("import t d --create", 0)
+	save(t, "d/a.csv", "n\n1\n2\n")
+	save(t, "d/b.csv", "n\n1\n3\n")
+	u.firn("import t d", 1, "d/b.csv: it has changed")
+}
+
+// The position was recorded from release 0.7, which had imported "n\n1\n2\n". It does not have the first row.
+func TestFinishedFileOfAnEarlierReleaseContinuesOrIsRefused(t *testing.T) {
+	const metadata = `{"version":2,"records":2,"rejected":0,"rejected_bytes":0,"done":true,"marked":2,"layout":"plain",` +
+		`"files":"EdEUpetPQgJmXrrn9AM7FljxAgE","marks":[[0,0,2,0]]}`
+	s := newSite(t)
+	begin := func(topic, content string) string {
+		save(t, "f.csv", content)
+		at, err := parsePosition(2, metadata, pageVersion)
+		s.must(err)
+		entries, err := parseEntries(at)
+		s.must(err)
+		inputs, err := find(t, "f.csv")
+		s.must(err)
+		copy(entries[0].path[:], hashOf(inputs[0].files[0].Path())) // the recording had another directory
+		moved := (&page{ledger: new(ledger), entries: entries}).prepare("").next.Files
+		s.begunWithPage(topic, []string{"1", "2"}, strings.Replace(metadata, at.Files, moved, 1))
+		return "import " + topic + " f.csv --value n"
+	}
+	s.firn(begin("same", "n\n1\n2\n"), 0, "already imported")
+	line := begin("grown", "n\n1\n2\n3\n")
+	s.firn(line, 0, "imported 1 record")
+	save(t, "f.csv", "n\n4\n")
+	s.firn(line, 0, "counts as a new file")
+	s.has("grown", "%v", "1\n2\n3\n4\n")
+
+	line = begin("daily", "n\n3\n")
+	s.firn(line, 1, "does not show whether that file had another first row", "--snapshots")
+	s.firn(line+" --snapshots", 0)
+	save(t, "f.csv", "n\n4\n")
+	s.firn(line, 0)
+	s.has("daily", "%v", "1\n2\n3\n4\n")
+}
