@@ -79,6 +79,9 @@ func (j *job) claimOnce(ctx context.Context, reader *producer) (_ *producer, err
 		}
 	}()
 	pages, used, err := j.fenceOwners(ctx, p)
+	if err == nil && !j.resuming {
+		err = j.settleMapping(pages)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -89,6 +92,7 @@ func (j *job) claimOnce(ctx context.Context, reader *producer) (_ *producer, err
 	for _, g := range j.arrange(pages, used) {
 		// An unfinished position of one file is renewed when that file is continued.
 		if !g.single || g.entries[0].done {
+			g.mapping = j.stored
 			g.nextMarks, ledgers = g.marks, append(ledgers, g.prepare(j.runName))
 		}
 	}

@@ -41,7 +41,7 @@ type request struct {
 	key, value, time, partition string
 	headers                     []string
 	timeFormat, timeZone        string
-	repartition                 bool
+	repartition, changeMapping  bool
 
 	create     bool
 	partitions int32
@@ -153,6 +153,8 @@ func (r *request) addRecordFlags(flags *pflag.FlagSet) {
 	flags.StringVar(&r.timeFormat, "time-format", "",
 		"format of --time: strftime, such as '%d/%m/%Y %H:%M', or unix, unix-ms, unix-us, unix-ns, excel")
 	flags.StringVar(&r.timeZone, "time-zone", "UTC", "time zone for times without one, such as Europe/Berlin or +05:30")
+	flags.BoolVar(&r.changeMapping, "change-mapping", false,
+		"allow other flags for the key, value, time, headers or partition than earlier runs had")
 }
 
 func (r *request) addSendingFlags(flags *pflag.FlagSet) {

@@ -163,7 +163,7 @@ func TestLayoutStaysPlainForATopicWithUnknownRecords(t *testing.T) {
 	s.firn("import new 0 --create", 0, "layout dump")
 	s.firn("import new 1", 0, "layout dump")
 	s.firn("import new 2 --id tonight", 0, "layout dump")
-	s.firn("import new 3 --value offset", 0)
+	s.firn("import new 3 --value offset --change-mapping", 0)
 	s.has("new", "%v", "v0\nv1\nv2\n3\n")
 }
 

@@ -66,6 +66,7 @@ type page struct {
 	*ledger
 	entries []*entry
 	layout  layout
+	mapping storedMapping
 	single  bool // the ledger is the version 1 position of one file
 }
 
@@ -92,7 +93,7 @@ func (g *page) prepare(run string) *ledger {
 			Done: at.done, Marked: g.committed.Marked + at.records - g.committed.Records}
 		return g.ledger
 	}
-	next := position{Version: pageVersion, Layout: g.layout, Done: true}
+	next := position{Version: pageVersion, Layout: g.layout, Done: true, storedMapping: g.mapping}
 	var files, firsts []byte
 	for _, e := range g.entries {
 		if !e.done && e.user != nil {

@@ -14,7 +14,7 @@ import (
 // Release 0.7 ignores these fields.
 func TestPageKeepsTheFormatOfItsOptionalFields(t *testing.T) {
 	entries := []*entry{{progress: progress{row: 1, records: 1, first: 0x01020304, done: true}}, {}}
-	g := &page{ledger: new(ledger), entries: entries, layout: plainLayout}
+	g := &page{ledger: new(ledger), entries: entries, layout: plainLayout, mapping: storedMapping{"--key id", 1}}
 	golden, _ := os.ReadFile("testdata/page-v2-optional.golden")
 	if got := g.prepare("").next.metadata(nil)[0] + "\n"; got != string(golden) {
 		t.Error(got)
@@ -69,6 +69,7 @@ func TestPageFitsTheDefaultMetadataSize(t *testing.T) {
 		wide[10_000+partition] = mark{1e12, 1e12, math.MaxInt32}
 	}
 	g := &page{ledger: new(ledger), entries: slices.Repeat([]*entry{large}, pageFiles), layout: keptPlainLayout}
+	g.mapping = storedMapping{strings.Repeat("x", mappingBytes), math.MaxInt32}
 	g.entries[0] = &entry{user: new(input), progress: progress{row: rows, records: rows}}
 	run := (&job{request: new(request)}).nameRun()
 	offsets := map[int32]kadm.OffsetResponse{}

@@ -38,6 +38,7 @@ type position struct {
 	Layout layout `json:"layout,omitempty"`
 	Files  string `json:"files,omitempty"`
 	Firsts string `json:"firsts,omitempty"` // apart from Files, so that 0.7 can read those
+	storedMapping
 }
 
 func parsePosition(offset int64, metadata string, version int) (position, error) {

@@ -62,6 +62,9 @@ type preview struct {
 	// Oldest and Newest are null if no row has a timestamp of its own.
 	Oldest *time.Time `json:"oldest"`
 	Newest *time.Time `json:"newest"`
+
+	keyless bool // a record has no key
+	keyed   bool // a record has one
 }
 
 // tally sums up records. Only a dry run fills its preview.
@@ -72,6 +75,7 @@ type tally struct {
 }
 
 func (p *preview) add(record *kgo.Record) {
+	p.keyed, p.keyless = p.keyed || record.Key != nil, p.keyless || record.Key == nil
 	if record.Partition != records.AnyPartition {
 		p.ByPartition[record.Partition]++
 	}
@@ -169,6 +173,8 @@ func (p *preview) text() string {
 	spread := "chosen by key"
 	if len(counts) > 0 {
 		spread = "as in the files: " + strings.Join(counts, ", ")
+	} else if p.keyless && !p.keyed {
+		spread = "chosen freely, because the records have no keys"
 	}
 	return fmt.Sprintf("timestamps: %s\npartitions: %d, %s\n", times, p.Partitions, spread)
 }

@@ -26,6 +26,7 @@ type job struct {
 	clientOptions []kgo.Opt
 	configs       map[string]string
 	mapping       mapping
+	stored        storedMapping // what this run's pages say of mapping
 	topic         target
 	messages      io.Writer
 	progress      *cli.Progress
@@ -128,7 +129,10 @@ func (j *job) examine(ctx context.Context, reader *producer, exists bool) (h his
 	}
 	if exists {
 		reader.topicID, j.runName = j.topic.id, j.nameRun()
-		if h, err = j.readHistory(reader); err != nil {
+		if h, err = j.readHistory(reader); err == nil {
+			err = j.settleMapping(h.pages)
+		}
+		if err != nil {
 			return h, found, err
 		}
 	}
