@@ -328,7 +328,7 @@ var imports = []importRow{
 	{packages: "cmd/firn/topic", may: "cmd/firn/cli admin/view"},
 	{
 		packages: "cmd/firn/importer", may: "table/archive table/rowfile cmd/firn/cli cmd/firn/produce cmd/firn/topic",
-		testsMay: ". firntest cmd/firn/consume cmd/firn/group tiering/objectstore/objectstoretest",
+		testsMay: ". firntest cmd/firn/consume cmd/firn/group tiering/objectstore tiering/objectstore/objectstoretest",
 	},
 	{
 		packages: "cmd/firn/replay",

@@ -28,6 +28,9 @@ func newDownload(start, end int64) *download {
 	return &download{start: start, end: end, done: make(chan struct{})}
 }
 
+// IsArchived reports whether a read has failed because the object's storage class needs a thaw.
+func IsArchived(err error) bool { return errors.Is(err, objectstore.ErrArchived) }
+
 // run fetches the range, with the store's retries.
 func (d *download) run(ctx context.Context, f *File) {
 	defer close(d.done)

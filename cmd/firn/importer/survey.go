@@ -14,6 +14,7 @@ import (
 
 	"github.com/firnlog/firn/internal/limit"
 	"github.com/firnlog/firn/internal/records"
+	"github.com/firnlog/firn/table/archive"
 	"github.com/firnlog/firn/table/rowfile"
 )
 
@@ -29,6 +30,7 @@ type survey struct {
 	oldest    time.Time // the oldest row timestamp; zero if the rows have none
 	partition int32     // the highest partition that a row names, or records.AnyPartition
 	hasRows   bool
+	archived  *input // a finished object that could not be sampled, or nil
 }
 
 func (s *survey) add(timestamp time.Time, partition int32) {
@@ -48,6 +50,9 @@ func (j *job) survey(ctx context.Context) (survey, error) {
 		}
 	}
 	err := j.surveyInputs(ctx, first, false, &found)
+	if err == nil && found.archived != nil {
+		err = j.surveyNewest(ctx, first, &found)
+	}
 	switch sizing := j.sizing && found.partition != records.AnyPartition; {
 	case err != nil:
 	case sizing && j.found == dumpLayout: // any row may be the first of its partition
@@ -60,6 +65,19 @@ func (j *job) survey(ctx context.Context) (survey, error) {
 		err = j.surveyInputs(ctx, slices.DeleteFunc(others, (*input).remote), false, &found)
 	}
 	return found, err
+}
+
+// surveyNewest samples the last finished objects, because a lifecycle rule has archived the first ones.
+func (j *job) surveyNewest(ctx context.Context, surveyed []*input, found *survey) error {
+	archived := found.archived
+	if archived.format == rowfile.CSV && j.reading.Types[""] == 0 {
+		j.note(archived.name + ": warning: it is imported and archived, so the types of CSV columns come from other " +
+			"files, and may differ from those of earlier runs; --types sets them")
+	}
+	alike := slices.DeleteFunc(slices.Clone(j.inputs), func(in *input) bool {
+		return !in.start.done || !in.remote() || in.format != archived.format || slices.Contains(surveyed, in)
+	})
+	return j.surveyInputs(ctx, alike[max(len(alike)-surveyedObjects, 0):], false, found)
 }
 
 // chooseSample divides the inputs that the survey may need into those that it always reads and the others.
@@ -99,11 +117,14 @@ func (j *job) surveyInputs(ctx context.Context, inputs []*input, whole bool, fou
 		survey
 	}
 	work := func(_ context.Context, in *input) (result, error) {
-		one := result{in, survey{partition: records.AnyPartition}}
+		one := result{in: in, survey: survey{partition: records.AnyPartition}}
 		// The reader of a stream outlives the survey, so it gets the command's context.
 		err := cmp.Or(ctx.Err(), in.open(ctx, j.reading))
 		if err == nil {
 			err = j.surveyRows(ctx, in, whole, &one.survey)
+		}
+		if in.start.done && archive.IsArchived(err) {
+			one.archived, err = in, nil
 		}
 		return one, err
 	}
@@ -114,6 +135,11 @@ func (j *job) surveyInputs(ctx context.Context, inputs []*input, whole bool, fou
 	}
 	for one, err := range limit.Ordered(ctx, window, limit.Each(inputs), work) {
 		in := one.in
+		if one.archived != nil {
+			found.archived = cmp.Or(found.archived, in)
+			in.close()
+			continue
+		}
 		if one.hasRows {
 			if err := j.checkLayout(in); err != nil {
 				return err
