@@ -88,8 +88,13 @@ func (j *job) claimOnce(ctx context.Context, reader *producer) (_ *producer, err
 	if err := j.settleProgress(p, pages, used); err != nil {
 		return nil, err
 	}
+	written := j.arrange(pages, used)
+	joined, err := j.joinIdle(p, pages, written)
+	if err != nil {
+		return nil, err
+	}
 	var ledgers []*ledger
-	for _, g := range j.arrange(pages, used) {
+	for _, g := range slices.Concat(written, joined) {
 		// An unfinished position of one file is renewed when that file is continued.
 		if !g.single || g.entries[0].done {
 			g.mapping = j.stored

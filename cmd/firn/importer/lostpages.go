@@ -7,9 +7,8 @@ import (
 	"github.com/firnlog/firn/internal/breakage"
 )
 
-// checkLosses verifies that the topic still has the records of the pages. If all records of a page are lost, it resets
-// the page so that its files are imported again. A partial loss is an error.
-func (j *job) checkLosses(p *producer, pages []*page) error {
+// findLosses compares each page with the log.
+func (j *job) findLosses(p *producer, pages []*page) ([]loss, error) {
 	losses := make([]loss, len(pages))
 	err := p.ask("compare the position with the log", func() (err error) {
 		a := p.newAudit()
@@ -23,6 +22,13 @@ func (j *job) checkLosses(p *producer, pages []*page) error {
 		}
 		return nil
 	})
+	return losses, err
+}
+
+// checkLosses verifies that the topic still has the records of the pages. If all records of a page are lost, it resets
+// the page so that its files are imported again. A partial loss is an error.
+func (j *job) checkLosses(p *producer, pages []*page) error {
+	losses, err := j.findLosses(p, pages)
 	if err != nil {
 		return err
 	}

@@ -50,6 +50,20 @@ func TestPagesHoldManyFilesAndFollowAGrownOrMovedArchive(t *testing.T) {
 	s.has("t", "%v", rows)
 }
 
+func TestPagesOfRunsThatNameOnlyTheirNewFileAreJoined(t *testing.T) {
+	s := newSite(t)
+	var rows string
+	for n := range 3 * idlePages {
+		rows += saveNumbered(t, "d", n, n+1)
+		s.firn(fmt.Sprintf("import t d/%d.json --create", n), 0, "imported 1 record")
+	}
+	if groups := s.groups(); len(groups) > 2*idlePages+1 {
+		t.Errorf("%d groups", len(groups))
+	}
+	s.firn("import t d", 0, "imported 0 records")
+	s.has("t", "%v", rows)
+}
+
 // On Apache Kafka, offsets expire a week after their last commit.
 func TestPagesAreRenewedByEachRunThatUsesThem(t *testing.T) {
 	s := newSite(t)
