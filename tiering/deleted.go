@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/firnlog/firn/broker/storage"
+	"github.com/firnlog/firn/internal/breakage"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/retry"
 	"github.com/firnlog/firn/metastore/image"
@@ -144,6 +145,7 @@ func (u *lastUploads) advance(ctx context.Context, img *image.Image, deleted *im
 	}
 	wait := turnAfter(img, deleted.Index, partition.ISR, u.options.BrokerID, log.Unsure, u.options.Config.UploadDeadline)
 	uploads := now.Sub(state.since) >= wait && (u.options.Shared == nil || u.options.Shared(img))
+	uploads = uploads && !breakage.LastUploadStalls
 	// Wait before deleting uploaded local segments, because most parked logs are deleted within parkedInterval anyway.
 	trims := !state.trimmed && now.Sub(state.since) >= parkedInterval
 	if state.cancel != nil || u.running >= lastUploadsAtOnce || now.Before(state.retryAt) || !uploads && !trims {

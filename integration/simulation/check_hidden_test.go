@@ -8,8 +8,11 @@ import (
 	"strings"
 	"time"
 
+	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/settings"
+	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
+	product "github.com/firnlog/firn/node"
 )
 
 const (
@@ -51,7 +54,7 @@ func hiddenRecords(a *actor) {
 	a.every(3*a.session, readHiddenObjects)
 	a.on(probing, func(a *actor) {
 		img := a.sample().image
-		a.dropRestoredWithoutUpload(img)
+		a.dropOfUnknownAge(img)
 		a.within(a.afterCleanup(longestWait+time.Minute), "hidden records and deleted topics are removed", func() error {
 			time.Sleep(time.Second)
 			return a.findKeptSince(img)
@@ -122,15 +125,42 @@ func readHiddenObjects(a *actor) {
 	}
 }
 
-// dropRestoredWithoutUpload drops the deleted topics whose last upload was pending at a restore. The age of their
-// records is unknown, so they get the longest wait, which is three days with the default timers.
-func (a *actor) dropRestoredWithoutUpload(img *image.Image) {
+// dropOfUnknownAge drops the deleted topics whose last upload was pending at a restore, or has lost its logs. The age
+// of their records is unknown, so they get the longest wait, which is three days with the default timers.
+func (a *actor) dropOfUnknownAge(img *image.Image) {
+	longest := defaultUndoLimit.Milliseconds()
 	for deleted := range img.DeletedTopics() {
 		unsure := slices.ContainsFunc(deleted.Uploads, func(u image.LastUpload) bool { return u.Unsure })
-		if a.excuse("unsure-last-upload", unsure && deleted.MinWaitMs == defaultUndoLimit.Milliseconds()) {
-			a.dropDeleted(deleted.Topic)
+		if a.excuse("unsure-last-upload", unsure && deleted.MinWaitMs == longest) ||
+			a.excuse("lost-last-upload", deleted.MaxWaitMs == longest && a.awaitsLostLog(deleted)) {
+			a.dropWithoutLogin(deleted.Topic, img.ElapsedMs)
 		}
 	}
+}
+
+// dropWithoutLogin proposes what `firn undo drop` does, so that it also works with an authorizer.
+func (a *actor) dropWithoutLogin(topic *image.Topic, elapsedMs int64) {
+	for _, n := range a.brokers() {
+		if running := n.serving(); running != nil {
+			ctx, cancel := request()
+			_, err := product.Inspect(running).Propose(ctx, command.DropDeleted{ID: topic.ID, ElapsedMs: elapsedMs})
+			cancel()
+			a.tracef("dropped %s: %v", topic.Name, err)
+			return
+		}
+	}
+}
+
+// awaitsLostLog reports whether a last upload is pending of a partition whose logs a permitted loss has taken.
+func (s *simulation) awaitsLostLog(deleted *image.DeletedTopic) bool {
+	for i, upload := range deleted.Uploads {
+		parked := fmt.Sprintf("-%d.%s-parked", i, deleted.Topic.ID.Hex())
+		if !upload.Done && s.mayHaveLost(kafka.TopicIDPartition{ID: deleted.Topic.ID, Partition: int32(i)}) &&
+			s.findLogs(func(name string) bool { return strings.Contains(name, parked) }) == nil {
+			return true
+		}
+	}
+	return false
 }
 
 // findKeptSince returns an error if the metadata still has a deleted topic or hidden records of an earlier image, unless

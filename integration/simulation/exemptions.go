@@ -116,6 +116,7 @@ func ofTheBucket() []Exemption {
 		{"changed-undo-limit", unknown, "the wait is not known of a topic that was untiered, or had a limit of its own"},
 		{"dropped-records", guarantee, "an operator may end the wait of hidden records"},
 		{"unsure-last-upload", guarantee, "a deleted topic gets the longest wait if a restore interrupts its upload"},
+		{"lost-last-upload", limit, "a deleted topic gets the longest wait if all logs for its last upload are lost"},
 		{"erased-key", limit, "erasing a key's newest value by offset makes an older value current again"},
 		{"erased-offset-reused", guarantee, "a record of a later leader epoch is not the one that was to be erased"},
 		{"erasure-of-deleted-topic", guarantee, "an erasure in a deleted topic waits for an undo or the due time"},

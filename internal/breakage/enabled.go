@@ -25,6 +25,7 @@ var (
 	DisableByDisks              = chosen == "disable-by-disks"
 	AttachOnlyAppends           = chosen == "attach-only-appends"
 	AttachShowsHidden           = chosen == "attach-shows-hidden"
+	LastUploadStalls            = chosen == "last-upload-stalls"
 	NoLastUpload                = chosen == "no-last-upload"
 	PackForgetsAborted          = chosen == "pack-forgets-aborted"
 	EraseKeepsLocal             = chosen == "erase-keeps-local"

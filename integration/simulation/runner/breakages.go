@@ -42,6 +42,9 @@ func breakages() map[string]breakage {
 		"attach-shows-hidden": {
 			"read-replica", ", and the checkpoint", "undo-records,delete-records", "",
 		},
+		"last-upload-stalls": {
+			"hidden-records", "is still kept", "default-timers,tiered-storage,recreated-topic", "truthful-health",
+		},
 		"no-last-upload":          {"committed-everywhere", "but relies on", "undo-topics", ""},
 		"pack-forgets-aborted":    {"packed-objects", "packing has dropped", "transactions", ""},
 		"erase-keeps-local":       {"erased-records", "is done, but", "erasure", ""},
