@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -313,6 +312,15 @@ func safeguardsIn(saved *checkpoint.Checkpoint, img *image.Image) (all []string)
 	return all
 }
 
+// restoredAs finds what a topic has become. The restored checkpoint may have another topic under the same name.
+func (c *laggingCopy) restoredAs(id kafka.TopicID, img *image.Image) (image.TopicInfo, bool) {
+	at := slices.IndexFunc(c.report.Topics, func(t firn.RestoredTopic) bool { return t.ID == id.String() })
+	if at < 0 {
+		return image.TopicInfo{}, false
+	}
+	return img.TopicInfo(c.report.Topics[at].Name)
+}
+
 // expectNothingReused checks that new records and producers get offsets and ids above all that the copy shows.
 func (c *laggingCopy) expectNothingReused(a *actor, img *image.Image) {
 	client := a.client(kgo.SeedBrokers(restoredAddress))
@@ -342,9 +350,8 @@ func (c *laggingCopy) expectNothingReused(a *actor, img *image.Image) {
 	for _, t := range c.readable[0].Topics {
 		for i, p := range t.Partitions {
 			id := kafka.TopicIDPartition{ID: t.ID, Partition: int32(i)}
-			now, found := img.TopicInfo(t.Name)
-			if !found || int(now.PartitionCount) <= i || !promisesNewOffsets(c.readable[0], id) ||
-				a.excuse("copy-reused-name", strings.HasPrefix(t.Name, undonePrefix) && now.ID != t.ID) {
+			now, found := c.restoredAs(t.ID, img)
+			if !found || int(now.PartitionCount) <= i || !promisesNewOffsets(c.readable[0], id) {
 				continue
 			}
 			var next int64

@@ -165,7 +165,6 @@ func ofCopies() []Exemption {
 		{"copy-lost-shard", limit, "a restore lacks the manifests, topics and committed offsets of a lost shard"},
 		{"copy-while-disabling", openDefect, "a restore may leave out a topic's backup while tiered storage is disabled"},
 		{"copy-empty-tail", openDefect, "readers stay below the end of a log whose last records were removed"},
-		{"copy-reused-name", unknown, "the restored topic is another one with the same name"},
 		{"copy-without-ledger", unknown, "the ledgers of temporary and imported topics are not complete"},
 		{"copy-after-disaster", unknown, "after a disaster, the model has forgotten the metadata of older checkpoints"},
 	}
