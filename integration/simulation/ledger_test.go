@@ -125,12 +125,13 @@ func (l *ledger) forgetFrom(offset int64) {
 	}
 }
 
-// sizeAt is an upper bound of the bytes that an offset takes in the log.
-func (l *ledger) sizeAt(offset int64) int64 {
-	if f := l.factAt(offset); f != nil && f.bytes > 0 {
+// sizeAt is an upper bound of the bytes that an offset takes in the log. The offset of a lost record may have a larger
+// one that no client has seen yet.
+func (h *history) sizeAt(offset int64) int64 {
+	if f := h.factAt(offset); f != nil && f.bytes > 0 && !h.lost(offset, f.at) {
 		return f.bytes
 	}
-	return max(l.largest, content{}.size())
+	return max(h.largest, content{}.size())
 }
 
 func (l *ledger) add(c content, from origin) *write {

@@ -89,6 +89,19 @@ func TestALostOffsetIsReusedOnlyIfTheCutAllowsIt(t *testing.T) {
 	}
 }
 
+func TestTheSizeOfALostRecordDoesNotLimitRetention(t *testing.T) {
+	withTestLog(t, func(l testLog) {
+		l.commit(0, 10, origin{})
+		for _, f := range l.facts {
+			f.bytes = 1
+		}
+		l.addLoss(&loss{from: 6})
+		if start := l.followedBy(4*l.largest+2, 0, 10); start != 4 {
+			t.Errorf("retention.bytes may remove up to offset %d", start)
+		}
+	})
+}
+
 func TestAConsumerMaySkipOnlyReusedOffsets(t *testing.T) {
 	for name, c := range map[string]struct {
 		next, resumes int64 // the offset of the first new record, and the first that the consumer gets
