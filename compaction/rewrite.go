@@ -6,6 +6,7 @@ import (
 
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/broker/storage"
+	"github.com/firnlog/firn/internal/breakage"
 )
 
 // writing is the state of the rewrite phase of a pass.
@@ -224,7 +225,7 @@ func (p *pass) isLastOfProducer(b record.Batch) bool {
 		return false
 	}
 	last, ok := p.writing.producers[b.ProducerID()]
-	if !ok {
+	if !ok || breakage.CompactionForgetsProducer {
 		return false
 	}
 	if last.LastDataOffset >= 0 {

@@ -270,7 +270,11 @@ func (a *actor) expectProducers(partition kafka.TopicIDPartition, r seenReplica,
 		p, data := producers[at], !batch.IsControl()
 		newer := p.Epoch > batch.ProducerEpoch() ||
 			p.Epoch == batch.ProducerEpoch() && data && p.LastSequence > batch.LastSequence()
-		if offset := written[id].LastDataOffset; newer && p.TxnStartOffset < 0 && offset > batch.LastOffset() &&
+		offset := written[id].LastDataOffset
+		if offset < 0 { // the state is that of a marker with a new epoch, at some later offset
+			offset = batch.NextOffset()
+		}
+		if newer && p.TxnStartOffset < 0 && offset > batch.LastOffset() &&
 			a.excuse("compacted-before-loss", a.compactedBeforeLoss(partition, offset)) {
 			continue
 		}

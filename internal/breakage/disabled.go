@@ -30,6 +30,8 @@ const (
 	AttachOnlyAppends = false
 	// AttachShowsHidden makes a read replica serve the records that its source hides.
 	AttachShowsHidden = false
+	// CompactionForgetsProducer makes the log cleaner remove the last batch or marker of a known producer.
+	CompactionForgetsProducer = false
 	// LastUploadStalls makes a broker keep the log of a deleted topic without ever starting its last upload.
 	LastUploadStalls = false
 	// NoLastUpload makes a broker report the last upload of a deleted topic as done without uploading anything.

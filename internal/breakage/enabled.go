@@ -25,6 +25,7 @@ var (
 	DisableByDisks              = chosen == "disable-by-disks"
 	AttachOnlyAppends           = chosen == "attach-only-appends"
 	AttachShowsHidden           = chosen == "attach-shows-hidden"
+	CompactionForgetsProducer   = chosen == "compaction-forgets-producer"
 	LastUploadStalls            = chosen == "last-upload-stalls"
 	NoLastUpload                = chosen == "no-last-upload"
 	PackForgetsAborted          = chosen == "pack-forgets-aborted"

@@ -42,6 +42,9 @@ func breakages() map[string]breakage {
 		"attach-shows-hidden": {
 			"read-replica", ", and the checkpoint", "undo-records,delete-records", "",
 		},
+		"compaction-forgets-producer": {
+			"replicas-agree", "has the producer state", "compaction,transactions", "",
+		},
 		"last-upload-stalls": {
 			"hidden-records", "is still kept", "default-timers,tiered-storage,recreated-topic", "truthful-health",
 		},
