@@ -9,6 +9,7 @@ import (
 	"github.com/klauspost/compress/gzip"
 	"github.com/parquet-go/parquet-go"
 	"github.com/parquet-go/parquet-go/compress"
+	"github.com/parquet-go/parquet-go/deprecated"
 	"github.com/parquet-go/parquet-go/variant"
 )
 
@@ -157,4 +158,18 @@ func TestVariantsBecomeJSON(t *testing.T) {
 	w.WriteRows([]parquet.Row{both})
 	w.Close()
 	textCase{content: out.String(), told: "both a value and a typed value"}.run(t)
+}
+
+func TestTheTimestampsOfSparkCoverItsWholeRange(t *testing.T) {
+	type row struct {
+		At deprecated.Int96 `parquet:"at"`
+	}
+	var rows []row
+	for _, micros := range []int64{-1, 9089380393200000000} {
+		micros += 2_440_588 * secondsPerDay * 1e6 // overflows, as in Spark
+		nanos := micros % (secondsPerDay * 1e6) * 1e3
+		rows = append(rows, row{deprecated.Int96{uint32(nanos), uint32(nanos >> 32), uint32(micros / (secondsPerDay * 1e6))}})
+	}
+	textCase{content: parquetOf(t, rows),
+		rows: `{"at":"1969-12-31T23:59:59.999999Z"}` + "\n" + `{"at":"290000-12-30T23:00:00Z"}`}.run(t)
 }

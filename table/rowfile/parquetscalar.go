@@ -75,14 +75,19 @@ func newScalar(t parquet.Type) scalar {
 	case *format.NullType:
 		return scalar{write: appendPhysical}
 	}
-	if t.Kind() == parquet.Int96 { // Spark's and Hive's timestamps: nanoseconds of the day, and a Julian day number
-		return moments(time.RFC3339Nano, func(v parquet.Value) time.Time {
-			const epochDay = 2_440_588
-			parts := v.Int96()
-			return time.Unix((int64(parts[2])-epochDay)*secondsPerDay, int64(parts[1])<<32|int64(parts[0]))
-		})
+	if t.Kind() == parquet.Int96 {
+		return moments(time.RFC3339Nano, julianTime)
 	}
 	return scalar{write: appendPhysical, binary: isBytes(t.Kind()), opaque: true}
+}
+
+// julianTime reads a timestamp of Spark and Hive: nanoseconds of the day, and a signed Julian day number. Spark
+// computes both from microseconds in 64 bits, which overflow for its latest times. The same arithmetic undoes that.
+func julianTime(v parquet.Value) time.Time {
+	const epochDay = 2_440_588
+	parts := v.Int96()
+	days, nanos := int64(int32(parts[2]))-epochDay, int64(parts[1])<<32|int64(parts[0])
+	return time.UnixMicro(days*secondsPerDay*1e6 + nanos/1e3).Add(time.Duration(nanos % 1e3))
 }
 
 // annotationOf returns the name of a column's logical or converted type, or "".
