@@ -71,6 +71,8 @@ func (r *Reader) openCSV(start sample, c *cutter) error {
 	case len(bytes.TrimSpace(start.text)) == 0 && start.whole:
 		return nil
 	case len(names) > 0 && r.options.HeaderLine == 0:
+	case len(rows) == 0 && r.options.Format == "" && r.claimed() != CSV:
+		return unknownFormat(fmt.Sprintf("it starts with %.60q, which is neither JSON nor a header", start.text))
 	case len(rows) == 0:
 		return fmt.Errorf("no header found at or after line %d: check its quotes, --delimiter and --header-line", from)
 	default:
@@ -107,7 +109,10 @@ func (t *table) chooseHeader(rows []sampleRow) (at int, err error) {
 	if t.reader.options.HeaderLine != 0 {
 		return 0, nil
 	}
-	if at, err = findHeader(rows); rows[at].line > 1 {
+	if at, err = findHeader(rows); err == nil && t.reader.options.Format == "" {
+		err = t.checkHeader(rows[at:])
+	}
+	if rows[at].line > 1 {
 		t.reader.note(fmt.Sprintf("the header is line %d, and the lines above it are skipped; choose another with "+
 			"--header-line",
 			rows[at].line))

@@ -98,10 +98,12 @@ func (r sampleRow) allQuoted() bool {
 
 // hasData reports whether any cell is a number or a date, which is unlikely in a header.
 func (r sampleRow) hasData() bool {
-	return slices.ContainsFunc(r.cells, func(c cell) bool {
-		return bytes.ContainsAny(c.text, "0123456789") && len(bytes.TrimLeft(c.text, "0123456789+-.,:/ TZ")) == 0 &&
-			c.text[0] <= '9'
-	})
+	return slices.ContainsFunc(r.cells, func(c cell) bool { return isData(c.text) })
+}
+
+func isData(text []byte) bool {
+	return bytes.ContainsAny(text, "0123456789") && len(bytes.TrimLeft(text, "0123456789+-.,:/ TZ")) == 0 &&
+		text[0] <= '9'
 }
 
 // findHeader returns the index of the row that names the columns. It skips titles, comments and column group headings,
@@ -125,8 +127,9 @@ func findHeader(rows []sampleRow) (int, error) {
 		at = complete
 	}
 	if header := rows[at]; header.hasData() {
-		return 0, fmt.Errorf("line %d (%.60q) looks like data, not a header: name the columns with --columns A,B,…, or "+
-			"specify the header's line, as in --header-line %[1]d", header.line, header.text)
+		return 0, fmt.Errorf("line %d (%.60q) looks like data, not a header: name the columns with --columns A,B,…, "+
+			"specify the header's line, as in --header-line %[1]d, or take each line as a value with --input-format lines",
+			header.line, header.text)
 	}
 	return at, nil
 }

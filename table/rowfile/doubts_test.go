@@ -54,7 +54,7 @@ func TestEscapedRowsCrossTheBordersOfPieces(t *testing.T) {
 func TestEmptyRowsAreKeptOrReported(t *testing.T) {
 	const column, table = "note\n\"\"\n\n\"\"\"q\"\"\"\n", "a,b\n1,2\n,\n\n3,4\n"
 	for name, c := range map[string]textCase{
-		"one column":           {content: column, rows: `{"note":""}` + "\n" + `{"note":null}` + "\n" + `{"note":"\"q\""}`, told: "line 3: in a table with one column"},
+		"one column":           {content: column, options: Options{Name: "a.csv"}, rows: `{"note":""}` + "\n" + `{"note":null}` + "\n" + `{"note":"\"q\""}`, told: "line 3: in a table with one column"},
 		"one column, skipped":  {content: column, options: Options{Delimiter: ',', EmptyRows: SkipEmptyRows}, rows: `{"note":""}` + "\n" + `{"note":"\"q\""}`},
 		"one column of COPY":   {content: "n\nx\n\n\\N\n", options: Options{Delimiter: '\t', Escape: EscapeBackslash}, rows: `{"n":"x"}` + "\n" + `{"n":""}` + "\n" + `{"n":null}`},
 		"above the header":     {content: "\nn\n1\n", rows: `{"n":1}`, told: "header is line 2"},

@@ -12,43 +12,6 @@ import (
 	"github.com/firnlog/firn/internal/jsonscan"
 )
 
-// formatLines is the number of lines examined to detect a text's format.
-const formatLines = 20
-
-func textFormat(head []byte) string {
-	var lines [][]byte
-	objects := 0 // lines that consist of one whole object, up to half of all
-	half := (min(countLines(head)+1, formatLines) + 1) / 2
-	for line := range bytes.Lines(head) {
-		if row := splitJSONLine(line, true).row; len(row) > 0 {
-			if objects < half && line[0] == '{' && jsonscan.Valid(line) {
-				objects++
-			}
-			if lines = append(lines, row); len(lines) == formatLines {
-				break
-			}
-		}
-	}
-	if len(lines) == 0 {
-		return CSV
-	}
-	first := lines[0]
-	second := jsonscan.ByteAt(first, jsonscan.SkipSpace(first, 1))
-	switch {
-	case first[0] == '[' && len(lines) > 1 && jsonscan.Valid(first) && second != '{':
-		return JSONLines
-	case first[0] == '[' && (jsonscan.Valid(first) || strings.IndexByte("\x00{[\"", second) >= 0):
-		return JSON
-	case 2*objects >= len(lines):
-		return JSONLines
-	case first[0] != '{' || strings.IndexByte("\x00\"'}", second) < 0:
-		return CSV
-	case objects > 0 || valueEnd(first) == len(first):
-		return JSONLines
-	}
-	return JSON
-}
-
 func splitJSONLine(text []byte, whole bool) cut {
 	size := lineEnd(text, 0, whole)
 	row := bytes.TrimSpace(bytes.TrimPrefix(text[:size], []byte(byteOrderMark)))

@@ -102,7 +102,7 @@ func (r *Reader) openUnpacked(in io.Reader, buffered *bufio.Reader, head string)
 	case r.sink != nil:
 		return r.openSinkLines(buffered)
 	}
-	if err := foreignFormat(head); err != nil {
+	if err := foreignFormat(head); err != nil && (err != errMarkup || r.options.Format != Lines) {
 		return err
 	}
 	return r.openText(buffered)
@@ -122,7 +122,11 @@ func damaged(err error) error {
 	return err
 }
 
-var errSpreadsheet = errors.New("it is a spreadsheet or another office document: save the sheet as CSV")
+var (
+	errSpreadsheet = errors.New("it is a spreadsheet or another office document: save the sheet as CSV")
+	errMarkup      = errors.New("it is HTML or XML, not CSV, JSON or Parquet: --input-format lines takes each line as " +
+		"a value")
+)
 
 // foreignFormat returns an error with advice if head starts a known but unsupported format.
 func foreignFormat(head string) error {
@@ -144,7 +148,7 @@ func foreignFormat(head string) error {
 	case begins("ARROW1\x00"), begins("SQLite format 3"):
 		return errors.New("it is an Arrow or SQLite file: convert it to Parquet, Avro, CSV or JSON")
 	case strings.HasPrefix(lower, "<?xml"), strings.HasPrefix(lower, "<!doctype"), strings.HasPrefix(lower, "<html"):
-		return errors.New("it is HTML or XML, not CSV, JSON or Parquet")
+		return errMarkup
 	}
 	return nil
 }
@@ -177,6 +181,9 @@ func (r *Reader) unpackZip(in, buffered io.Reader) (io.Reader, error) {
 	member, err := members[0].Open()
 	if err == nil {
 		r.closers = append(r.closers, member)
+		if namedFormat(members[0].Name) != "" {
+			r.options.Name = members[0].Name
+		}
 	}
 	return member, err
 }

@@ -16,6 +16,7 @@ const (
 	CSV       = "csv"
 	JSONLines = "jsonl"
 	JSON      = "json"
+	Lines     = "lines" // each line of a text is a value; never detected
 	Parquet   = "parquet"
 	Avro      = "avro"
 	Bytes     = "bytes" // a value of any bytes in each line; only from OpenSink
@@ -38,7 +39,8 @@ const (
 // unless they are set.
 type Options struct {
 	Fields   []string          // the fields to extract from each row; a.b is a field of a nested object
-	Format   string            // CSV, JSONLines or JSON
+	Format   string            // CSV, JSONLines, JSON or Lines
+	Name     string            // of the file; its extension is evidence if the content fits several formats
 	Encoding encoding.Encoding // the encoding of a text without a byte order mark
 	Array    string            // JSON: the field of the outer object that holds the rows
 	// Constants are added to each row, unless the rows are exported records.
@@ -206,7 +208,7 @@ func (r *Reader) Decode(p *Piece, visit func(*Row) error) error {
 
 // Unit returns the unit of Row.Number for messages: "line" or "row".
 func (r *Reader) Unit() string {
-	if r.Format == CSV || r.Format == JSONLines || r.Format == Bytes {
+	if r.Format == CSV || r.Format == JSONLines || r.Format == Lines || r.Format == Bytes {
 		return "line"
 	}
 	return "row"

@@ -45,10 +45,9 @@ func (r *Reader) openText(raw *bufio.Reader) error {
 		mendReturns(start.text)
 		in = returnsAsNewlines{in}
 	}
-	if r.Format = r.options.Format; r.options.Array != "" {
-		r.Format = JSON
-	} else if r.Format == "" {
-		r.Format = textFormat(start.text)
+	if r.Format = r.textFormat(start); r.Format == Lines {
+		r.openLines(start, in)
+		return nil
 	}
 	if err := r.detectDump(start); err != nil {
 		return err
@@ -77,6 +76,19 @@ func (r *Reader) openText(raw *bufio.Reader) error {
 		r.watchOuterObject(start)
 	}
 	return err
+}
+
+// openLines sets r up to take each line as a value, whatever bytes it has.
+func (r *Reader) openLines(start sample, in io.Reader) {
+	fields := newPicker(r.options.Fields)
+	r.decode = func(_ *Piece, raw *rawRow, row *Row) error { return fields.pickInValue(raw.text, row) }
+	r.cutText(&cutter{split: splitLine, unit: r.Unit()}, start, in)
+}
+
+func splitLine(text []byte, whole bool) cut {
+	size := lineEnd(text, 0, whole)
+	row := bytes.TrimSuffix(bytes.TrimSuffix(text[:size], []byte("\n")), []byte("\r"))
+	return cut{size: size, count: 1, row: row, keep: true}
 }
 
 // readSample reads the start of a text. If that is all of it, the decompressors are released at once.

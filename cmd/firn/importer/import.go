@@ -67,7 +67,8 @@ func Command() *cobra.Command {
 		Short: "Import CSV, JSON, Parquet or Avro files into a topic, exactly once",
 		Long: "Import the rows of CSV, TSV, JSON Lines, JSON, Parquet or Avro files into a topic. Each row becomes a\n" +
 			"record with a JSON value. The format is detected from the content, also inside gzip, zstd, bzip2, lz4\n" +
-			"or zip. FILE may be a directory, a pattern with * and **, the URL of a bucket with a prefix or a\n" +
+			"or zip. Text without evidence of a format is refused; --input-format lines takes each line as a value.\n\n" +
+			"FILE may be a directory, a pattern with * and **, the URL of a bucket with a prefix or a\n" +
 			"pattern, or - for standard input. Files are read in natural order, so 9.json precedes 10.json. A\n" +
 			"directory such as year=2013 adds that field to the rows below it.\n\n" +
 			"Archives of topics get their keys, values, timestamps, headers and partitions back, as far as they\n" +
@@ -120,7 +121,8 @@ func (r *request) addReadingFlags(flags *pflag.FlagSet) {
 	flags.StringVar((*string)(&r.layout), "layout", string(autoLayout),
 		"auto; connect for the tree of Kafka Connect's S3 sink; dump for the output of firn consume -f json or kcat -J; "+
 			"or plain to take each row as a value")
-	flags.StringVar(&r.reading.Format, "input-format", "", "csv, jsonl or json (default detected from the content)")
+	flags.StringVar(&r.reading.Format, "input-format", "",
+		"csv, jsonl, json, or lines to take each line as a value (default detected from the content and the name)")
 	flags.StringVar(&r.encoding, "encoding", "",
 		"encoding of text without a byte order mark, such as latin1, utf-16le, windows-1251 or shift-jis (default UTF-8)")
 	flags.StringVar(&r.reading.Array, "rows", "", "JSON: field of the outer object that holds the array of rows")
@@ -214,8 +216,11 @@ func (r *request) settleReading() (err error) {
 	if !slices.Contains(layoutNames(), string(r.layout)) {
 		return fmt.Errorf("unknown --layout %q: use auto, plain, connect or dump", r.layout)
 	}
-	if !slices.Contains([]string{"", rowfile.CSV, rowfile.JSONLines, rowfile.JSON}, r.reading.Format) {
-		return fmt.Errorf("unknown --input-format %q: use csv (with any delimiter), jsonl or json", r.reading.Format)
+	if !slices.Contains([]string{"", rowfile.CSV, rowfile.JSONLines, rowfile.JSON, rowfile.Lines}, r.reading.Format) {
+		return fmt.Errorf("unknown --input-format %q: use csv (with any delimiter), jsonl, json or lines", r.reading.Format)
+	}
+	if r.reading.Array != "" && r.reading.Format == rowfile.Lines {
+		return errors.New("--rows and --input-format lines are mutually exclusive")
 	}
 	if !slices.Contains([]rowfile.Escape{
 		"", rowfile.EscapeBackslash, rowfile.EscapePostgres, rowfile.EscapeSpark, rowfile.EscapeNone,

@@ -140,9 +140,9 @@ func sortNaturally(inputs []*input) {
 }
 
 // addDirectoryFields sets each input's constant fields from the NAME=VALUE directories in its path, such as year=2013,
-// unless --no-directory-fields is set.
+// unless --no-directory-fields is set or the rows are plain lines.
 func (r *request) addDirectoryFields(inputs []*input) {
-	if r.noDirectoryFields {
+	if r.noDirectoryFields || r.reading.Format == rowfile.Lines {
 		return
 	}
 	files := make([]string, len(inputs))
@@ -171,6 +171,9 @@ func streamOf(arg string, stdin io.Reader) *input {
 // open creates the input's reader, unless it has one.
 func (in *input) open(ctx context.Context, options rowfile.Options) (err error) {
 	var source archive.Content
+	if options.Name = in.name; options.Format == "" && in.format == rowfile.CSV && in.start.row > 0 {
+		options.Format = in.format // the run that began the file has settled that
+	}
 	switch options.Constants = in.constants; {
 	case in.reader != nil:
 		return nil

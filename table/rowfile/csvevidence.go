@@ -1,0 +1,114 @@
+package rowfile
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+	"unicode"
+	"unicode/utf8"
+)
+
+// A header cell with more characters or words than these is no evidence of a header.
+const nameLetters, nameWords = 40, 4
+
+// checkHeader fails unless there is evidence that a text is a table whose header is rows[0]. Any text can be split into
+// cells, and a wrong guess would turn the first record into the names of columns.
+func (t *table) checkHeader(rows []sampleRow) error {
+	header, claimed := rows[0], t.reader.claimed()
+	below := slices.DeleteFunc(slices.Clone(rows[1:min(len(rows), shapeRows)]), func(row sampleRow) bool {
+		return bytes.Equal(row.text, header.text)
+	})
+	all := len(below)
+	below = slices.DeleteFunc(below, func(row sampleRow) bool { return !row.fits(header) })
+	differs, resembles := compareHeader(header, below)
+	var saw string
+	switch single := len(header.cells) == 1; {
+	case claimed == JSON:
+		saw = "is not JSON, although the file's name says so"
+	case claimed == "" && 2*len(below) < all:
+		saw = "is not JSON, and most later lines have another number of cells"
+	case differs && (!single || header.hasNames(t.delimiter) || claimed == CSV):
+	case resembles:
+		saw = "is not JSON, and looks like the lines below it, not like a header"
+	case single && claimed == "":
+		saw = "is not JSON, and has no delimiter"
+	case single && t.reader.options.Delimiter == 0 && bytes.ContainsAny(header.text, "~^¦"):
+		saw = "has none of the usual delimiters"
+	case claimed == "" && !header.hasNames(t.delimiter):
+		saw = "is not JSON, and does not look like a header"
+	}
+	if saw == "" {
+		return nil
+	}
+	return unknownFormat(fmt.Sprintf("line %d (%.60q) %s", header.line, header.text, saw))
+}
+
+// fits reports whether a row has a cell for each name in a header, and no further values.
+func (r sampleRow) fits(header sampleRow) bool {
+	filled := func(c cell) bool { return len(c.text) > 0 }
+	common := min(len(r.cells), len(header.cells))
+	return !slices.ContainsFunc(r.cells[common:], filled) && !slices.ContainsFunc(header.cells[common:], filled)
+}
+
+// compareHeader reports whether some header cell differs in kind from most of its column, and whether one looks like
+// another value of its column.
+func compareHeader(header sampleRow, rows []sampleRow) (differs, resembles bool) {
+	for i, name := range header.cells {
+		var values, typed, coded, same int
+		for _, row := range rows {
+			if i >= len(row.cells) || len(row.cells[i].text) == 0 || isMissing(row.cells[i].text) {
+				continue
+			}
+			switch text := row.cells[i].text; {
+			case bytes.Equal(text, name.text):
+				same++
+			case isTyped(text):
+				typed++
+			case isCoded(text):
+				coded++
+			}
+			values++
+		}
+		if len(name.text) == 0 || isMissing(name.text) {
+			continue
+		}
+		isWord := !isTyped(name.text) && !isCoded(name.text)
+		differs = differs || !isTyped(name.text) && 2*typed > values || isWord && len(header.cells) > 1 &&
+			isName(name.text) && 2*coded > values
+		resembles = resembles || isTyped(name.text) && 2*(typed+same) > values ||
+			isCoded(name.text) && 2*(coded+same) > values || same > 1 && 4*same >= values
+	}
+	return differs, resembles
+}
+
+// isTyped reports whether a cell is a number, an amount, a date or a boolean.
+func isTyped(text []byte) bool {
+	return isData(text) || isNumber(text) || isAmount(text) || booleanOf(text) != ""
+}
+
+// isCoded reports whether a cell looks like an identifier, an address, a message with a time, or Base64.
+func isCoded(text []byte) bool {
+	const leastDigits = 3
+	digits := 0
+	for _, c := range text {
+		if c-'0' <= 9 {
+			digits++
+		}
+	}
+	return digits >= leastDigits || bytes.IndexByte(text, '@') > 0 || bytes.Contains(text, []byte("://")) ||
+		bytes.HasSuffix(text, []byte("="))
+}
+
+// hasNames reports whether all cells could name columns. Phrases with a space after the delimiter are a sentence.
+func (r sampleRow) hasNames(delimiter byte) bool {
+	spaced := bytes.Contains(r.text, []byte{delimiter, ' '})
+	return !slices.ContainsFunc(r.cells, func(c cell) bool { return !isName(c.text) || spaced && isProse(c.text) })
+}
+
+func isName(text []byte) bool {
+	return utf8.RuneCount(text) <= nameLetters && bytes.Count(text, []byte(" ")) < nameWords && !isCoded(text) &&
+		!bytes.ContainsFunc(text, func(r rune) bool {
+			return r < utf8.RuneSelf && !unicode.IsLetter(r) && !unicode.IsDigit(r) &&
+				!bytes.ContainsRune([]byte(" _-./()#%$&'?"), r)
+		})
+}
