@@ -52,7 +52,7 @@ func (f *File) Path() string {
 
 func (f *File) key() string { return f.Name[len(f.bucket.written):] }
 
-// Open opens the file. For an object it does not wait for the store, so the first read reports a failure, and all reads
+// Open opens the file. For an object it does not wait for the store, so the first read reports a failure. All reads
 // fail once ctx ends. Reading an object that has changed since it was found fails with objectstore.ErrChanged.
 func (f *File) Open(ctx context.Context) (Content, error) {
 	if err := ctx.Err(); err != nil {
@@ -61,7 +61,7 @@ func (f *File) Open(ctx context.Context) (Content, error) {
 	if f.bucket != nil {
 		return openObject(ctx, f), nil
 	}
-	return openLocal(f)
+	return openLocal(ctx, f)
 }
 
 // changed returns the error for an object that is no longer the one that was found. event says what happened to it.

@@ -124,12 +124,13 @@ func (w *walk) add(name string, info fs.FileInfo) {
 
 // localContent is an open file on the local disk.
 type localContent struct {
+	ctx  context.Context // ends the reads
 	file *File
 	open *os.File
 	size func() int64
 }
 
-func openLocal(f *File) (Content, error) {
+func openLocal(ctx context.Context, f *File) (Content, error) {
 	name, flags := f.Name, os.O_RDONLY
 	if f.Remote() {
 		name = name[len(fileScheme):]
@@ -144,7 +145,7 @@ func openLocal(f *File) (Content, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &localContent{file: f, open: open, size: sync.OnceValue(func() int64 {
+	return &localContent{ctx: ctx, file: f, open: open, size: sync.OnceValue(func() int64 {
 		if info, err := open.Stat(); err == nil && !f.Remote() {
 			return info.Size() // a local file may have changed since it was found
 		}
@@ -160,8 +161,11 @@ func (c *localContent) ReadAt(p []byte, position int64) (int, error) {
 	return c.checked(c.open.ReadAt(p, position))
 }
 
-// checked returns the result of a read, unless the file is an object and has changed.
+// checked returns the result of a read, unless the context has ended, or the file is an object and has changed.
 func (c *localContent) checked(n int, err error) (int, error) {
+	if c.ctx.Err() != nil {
+		return 0, &fs.PathError{Op: "read", Path: c.file.Name, Err: context.Cause(c.ctx)}
+	}
 	if !c.file.Remote() {
 		return n, err
 	}

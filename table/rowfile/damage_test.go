@@ -90,8 +90,32 @@ func TestDamageFollowsTheRowsOfTheRepairedFile(t *testing.T) {
 		}
 		for _, size := range []int{len(file) / 10, len(file) * 3 / 4, len(file) - 2} {
 			got, err := numberedRows(file[:size-3], Options{})
-			if !place.MatchString(fmt.Sprint(err)) || !slices.Equal(got, all[:len(got)]) || size > len(file)/2 && len(got) < len(all)/2 {
+			if name == "gzip" || name == "CSV in gzip" || name == "zstd" || name == "lz4" {
+				expectRows(t, got, err, "", "truncated")
+			} else if !place.MatchString(fmt.Sprint(err)) || !slices.Equal(got, all[:len(got)]) || size > len(file)/2 && len(got) < len(all)/2 {
 				t.Errorf("%s, %d bytes: %d rows, %v", name, size, len(got), err)
+			}
+		}
+	}
+}
+
+func TestNoRowOfACompressedFilePrecedesItsChecksum(t *testing.T) {
+	random, lines := rand.NewChaCha8([32]byte{}), new(strings.Builder)
+	for lines.Len() < 2*sampleBytes {
+		fmt.Fprintf(lines, "{\"text\":%q}\n", noise(random, 1000))
+	}
+	flip := func(file string, at int) string { return file[:at] + string([]byte{file[at] ^ 1}) + file[at+1:] }
+	gzipped := packed(gzip.NewWriter, lines.String())
+	for name, file := range map[string]string{
+		"gzip": gzipped, "zstd": packed(zstdWriter, lines.String()), "lz4": packed(lz4.NewWriter, lines.String()),
+		"zip": zipped(lines.String(), "a"), "gzip twice": packed(gzip.NewWriter, gzipped),
+	} {
+		for content, want := range map[string]int{file: countLines([]byte(lines.String())), flip(file, len(file)*9/10): 0} {
+			for _, in := range []io.Reader{strings.NewReader(content), struct{ io.Reader }{strings.NewReader(content)}} {
+				r, err := Open(in, Options{})
+				if rows, err := describeRows(r, err, fieldsText); len(rows) != want || (err == nil) != (want > 0) {
+					t.Errorf("%s from %T: %d rows, want %d; %v", name, in, len(rows), want, err)
+				}
 			}
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"os"
 	"path"
 	"strings"
+	"sync"
 
 	"github.com/klauspost/compress/flate"
 	"github.com/klauspost/compress/gzip"
@@ -26,9 +27,9 @@ const (
 	tarMagic   = "ustar"
 )
 
-// Open reads the start of in and detects its format. The caller must close in after closing the Reader. Parquet and zip
-// need random access, so they are copied to a temporary file unless in is a RandomAccess or a regular file, with no
-// outer compression.
+// Open reads the start of in and detects its format. The caller must close in after closing the Reader. Parquet and
+// compressed files need random access, so they are copied to a temporary file unless in is a RandomAccess or a regular
+// file. So are Parquet and zip files within another compression.
 func Open(in io.Reader, options Options) (*Reader, error) {
 	r := newReader(options)
 	err := r.open(in)
@@ -56,34 +57,74 @@ func (r *Reader) open(in io.Reader) error {
 	if file, ok := in.(RandomAccess); ok {
 		r.size = int(min(file.Size(), sampleBytes))
 	}
+	content, err := r.unpack(in, bufio.NewReader(in))
+	if err != nil {
+		return err
+	}
+	if content.packed != nil {
+		r.verify = sync.OnceValue(func() error { return verifyPacked(content.packed, r.options, r.sink) })
+	}
+	if content.packed != nil && r.hasRawValues() {
+		return r.openSinkLines(content.buffered)
+	}
+	return r.openUnpacked(content.in, content.buffered, content.head)
+}
+
+// hasRawValues reports whether the content of a compressed file may start like anything.
+func (r *Reader) hasRawValues() bool { return r.sink != nil && r.sink.text == Bytes }
+
+// unpacked is an input without its layers of compression.
+type unpacked struct {
+	in       io.Reader
+	buffered *bufio.Reader // has read the start of in
+	head     string        // the first bytes
+	packed   RandomAccess  // the input as it is stored; nil unless it is compressed
+}
+
+// unpack removes the compression from in, which buffered reads. It copies a compressed stream to a temporary file,
+// because that must be read twice.
+func (r *Reader) unpack(in io.Reader, buffered *bufio.Reader) (content unpacked, _ error) {
 	for layer := range maxPackings + 1 {
-		buffered := bufio.NewReader(in)
 		head, err := buffered.Peek(tarMagicAt + len(tarMagic) + 1)
 		if err != nil && err != io.EOF {
-			return fmt.Errorf("%s: %w", placeAfter(head), damaged(err))
+			return content, fmt.Errorf("%s: %w", placeAfter(head), damaged(err))
 		}
-		begins := func(magic string) bool { return len(head) >= len(magic) && string(head[:len(magic)]) == magic }
-		switch {
-		case layer > 0 && r.sink != nil && r.sink.text == Bytes: // the first value may start like anything
-			return r.openSinkLines(buffered)
-		case begins("\x1f\x8b"):
-			in, err = r.unpackGzip(buffered)
-		case begins("\x28\xb5\x2f\xfd"), begins("\x50\x2a\x4d\x18"):
-			in, err = r.unpackZstd(buffered)
-		case begins("BZh") && strings.Index(string(head), "1AY&SY") == len("BZh9"):
-			in, err = bzip2.NewReader(buffered), nil
-		case begins("\x04\x22\x4d\x18"):
-			in, err = lz4.NewReader(buffered), nil
-		case begins("PK\x03\x04"):
-			in, err = r.unpackZip(in, buffered)
-		default:
-			return r.openUnpacked(in, buffered, string(head))
+		open := r.decompressor(string(head))
+		if open == nil || layer > 0 && r.hasRawValues() {
+			return unpacked{in, buffered, string(head), content.packed}, nil
 		}
-		if err != nil {
-			return fmt.Errorf("unpack, before line 1: %w", damaged(err))
+		if layer == 0 {
+			if content.packed, err = r.seekable(in, buffered); err != nil {
+				return content, err
+			}
+			if _, same := in.(RandomAccess); !same {
+				in = io.NewSectionReader(content.packed, 0, content.packed.Size())
+				buffered = bufio.NewReader(in)
+			}
 		}
+		if in, err = open(in, buffered); err != nil {
+			return content, fmt.Errorf("unpack, before line 1: %w", damaged(err))
+		}
+		buffered = bufio.NewReader(in)
 	}
-	return fmt.Errorf("it is compressed or archived more than %d times: unpack it first", maxPackings)
+	return content, fmt.Errorf("it is compressed or archived more than %d times: unpack it first", maxPackings)
+}
+
+// decompressor returns the function that unpacks an input which starts with head, or nil if it is not compressed.
+func (r *Reader) decompressor(head string) func(in, buffered io.Reader) (io.Reader, error) {
+	switch begins := func(magic string) bool { return strings.HasPrefix(head, magic) }; {
+	case begins("\x1f\x8b"):
+		return func(_, buffered io.Reader) (io.Reader, error) { return r.unpackGzip(buffered) }
+	case begins("\x28\xb5\x2f\xfd"), begins("\x50\x2a\x4d\x18"):
+		return func(_, buffered io.Reader) (io.Reader, error) { return r.unpackZstd(buffered) }
+	case begins("BZh") && strings.Index(head, "1AY&SY") == len("BZh9"):
+		return func(_, buffered io.Reader) (io.Reader, error) { return bzip2.NewReader(buffered), nil }
+	case begins("\x04\x22\x4d\x18"):
+		return func(_, buffered io.Reader) (io.Reader, error) { return lz4.NewReader(buffered), nil }
+	case begins("PK\x03\x04"):
+		return r.unpackZip
+	}
+	return nil
 }
 
 // openUnpacked opens in, whose start has been read into buffered and begins with head.
@@ -94,6 +135,7 @@ func (r *Reader) openUnpacked(in io.Reader, buffered *bufio.Reader, head string)
 		if err != nil {
 			return err
 		}
+		r.verify = nil // the copy has passed the checksums
 		return r.openParquet(file)
 	case detect && strings.HasPrefix(head, avroMagic):
 		return r.openAvro(buffered)
@@ -108,7 +150,8 @@ func (r *Reader) openUnpacked(in io.Reader, buffered *bufio.Reader, head string)
 	return r.openText(buffered)
 }
 
-// ErrCorrupt reports damage that a decompressor notices late, so that rows which were already returned may be wrong.
+// ErrCorrupt reports damage that a decompressor notices late. If rows were already returned, the file has changed since
+// it was verified, and they may be wrong.
 var ErrCorrupt = errors.New("the file is corrupt at or before this place")
 
 func damaged(err error) error {

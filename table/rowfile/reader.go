@@ -114,6 +114,7 @@ type Reader struct {
 	size      int                // of the input, up to sampleBytes; 0 if it is unknown
 	fill      func(*Piece) error // adds at least one row, or fails
 	decode    func(p *Piece, raw *rawRow, row *Row) error
+	verify    func() error // checks a compressed input to its end, once; nil if there is no need
 	peeked    *Piece
 	begun     bool        // Next has been called
 	sink      *sinkFormat // set for a file of the S3 sink
@@ -132,8 +133,18 @@ type Reader struct {
 	doubts    []*doubt
 }
 
-// Next fills p with the next rows. It returns io.EOF if there are no more.
+// Next fills p with the next rows. It returns io.EOF if there are no more. For a compressed input, the first call
+// verifies the checksums of the whole file.
 func (r *Reader) Next(p *Piece) error {
+	if r.verify != nil {
+		if err := r.verify(); err != nil {
+			return err
+		}
+	}
+	return r.next(p)
+}
+
+func (r *Reader) next(p *Piece) error {
 	if r.peeked != nil {
 		*p, r.peeked = *r.peeked, nil
 		p.peeked = false
@@ -171,10 +182,10 @@ func (r *Reader) fillWith(next func(*Piece) (rawRow, error)) {
 	}
 }
 
-// Peek returns the rows that the next call of Next will return, without consuming them.
+// Peek returns the rows that the next call of Next will return, without consuming them. They are not yet verified.
 func (r *Reader) Peek() (*Piece, error) {
 	p := new(Piece)
-	if err := r.Next(p); err != nil {
+	if err := r.next(p); err != nil {
 		return nil, err
 	}
 	r.peeked, p.peeked = p, true

@@ -102,6 +102,7 @@ func (r *Reader) readSample(in io.Reader) (sample, error) {
 		return sample{text: head}, nil
 	}
 	r.Close()
+	r.verify = nil // the decompressors have reached their checksums
 	return sample{text: head, whole: true}, nil
 }
 

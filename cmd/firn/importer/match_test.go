@@ -40,7 +40,7 @@ func TestRepairedFileContinuesWithoutRepeatingARow(t *testing.T) {
 		"renamed": func() { os.Remove("renamed/1.gz"); save(t, "renamed/1.json", rows) },
 	} {
 		save(t, topic+"/0.json", "{}\n")
-		save(t, topic+"/1.gz", whole[:len(whole)*3/4])
+		save(t, topic+"/1.gz", zipped(rows[:len(rows)*3/4]))
 		save(t, topic+"/2.json", last)
 		line := fmt.Sprintf("%s %[1]s --create", topic)
 		if result := u.result(line, 1, topic+"/1.gz: ", "truncated", "imported up to line"); len(result.Files) != 2 || result.Records < 10_000 {
@@ -57,7 +57,7 @@ func TestRepairedFileContinuesWithoutRepeatingARow(t *testing.T) {
 func TestRepairedFileWithOtherRowsStopsTheRun(t *testing.T) {
 	u := newUser(t)
 	whole := zipped(manyRows("a"))
-	save(t, "f.gz", whole[:len(whole)*3/4])
+	save(t, "f.gz", zipped(manyRows("a")[:2<<20]))
 	before := u.result("t f.gz --create", 1, "truncated").Records
 	lines := strings.SplitAfter(manyRows("a"), "\n")
 	lines[5], lines[6] = lines[6], lines[5]
@@ -174,21 +174,20 @@ func TestRepairedCorruptFileHasLeftNoWrongRow(t *testing.T) {
 	corrupt := wrong[:len(wrong)-8] + whole[len(whole)-8:]
 	save(t, "f.gz", corrupt)
 	u.firn("import t f.gz --create", 1, "corrupt", "imported 0 records")
-	u.firn("import early f.gz --create --transaction-size 100k", 1, "corrupt")
+	u.firn("import early f.gz --create --transaction-size 100k", 1, "corrupt", "imported 0 records")
+	u.stdin = corrupt
+	u.firn("import early - --transaction-size 100k", 1, "corrupt", "imported 0 records")
 	save(t, "f.gz", whole)
 	u.firn("import t f.gz", 0)
 	u.has("t", "%v", rows)
-	u.firn("import early f.gz", 1, "--accept-changes")
-	u.firn("import early f.gz --accept-changes", 0, "resuming")
-	if got := u.count("early"); got != 30_000 {
-		t.Errorf("%d rows", got)
-	}
+	u.firn("import early f.gz", 0)
+	u.has("early", "%v", rows)
 }
 
 func TestRepairedFileContinuesInAnotherDirectory(t *testing.T) {
 	u := newUser(t)
 	whole := zipped(manyRows("a"))
-	save(t, "one/d/a.gz", whole[:len(whole)*3/4])
+	save(t, "one/d/a.gz", zipped(manyRows("a")[:2<<20]))
 	save(t, "two/d/a.gz", whole)
 	t.Chdir("one")
 	u.firn("import t d --create", 1, "the same command resumes from there")
