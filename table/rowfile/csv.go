@@ -88,6 +88,9 @@ func (r *Reader) openCSV(start sample, c *cutter) error {
 		t.allQuoted = rows[at].allQuoted()
 		t.header, c.skip, rows = bytes.Clone(rows[at].text), rows[at].line, rows[at+1:]
 	}
+	if len(names) > maxColumns {
+		return fmt.Errorf("the header has more than %d columns: check --delimiter and the line endings", maxColumns)
+	}
 	if !utf8.ValidString(strings.Join(names, ",")) {
 		return fmt.Errorf("the header: %w", errNotUTF8)
 	}

@@ -97,7 +97,7 @@ func (d dialect) cutPostgres(p *Piece, row []byte) {
 	p.cells = p.cells[:0]
 	for more := true; more; {
 		text, end := row, indexUnescaped(row, d.delimiter)
-		if more = end >= 0; more {
+		if more = end >= 0 && len(p.cells) < maxColumns; more {
 			text, row = row[:end], row[end+1:]
 		}
 		if string(text) == `\N` {

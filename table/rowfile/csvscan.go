@@ -7,6 +7,9 @@ import (
 	"github.com/firnlog/firn/internal/jsonscan"
 )
 
+// maxColumns limits the cells of a row, each of which takes 32 bytes. It is four times the limit of spreadsheets.
+const maxColumns = 1 << 16
+
 var errQuote = errors.New(`a quote is not closed, or text follows it: inside quotes, write " as ""`)
 
 // dialect splits CSV text into rows and cells. Unlike encoding/csv, it finds the end of a row without decoding the row,
@@ -106,7 +109,8 @@ func (d dialect) closingQuote(text []byte, at int) (closing, end int) {
 	return at - 1, end
 }
 
-// cut splits row into cells and stores them in p.cells. Their text aliases row or p.decoded.
+// cut splits row into cells and stores them in p.cells. Their text aliases row or p.decoded. What follows maxColumns
+// cells becomes one more.
 func (d dialect) cut(p *Piece, row []byte) {
 	if d.escape == EscapePostgres {
 		d.cutPostgres(p, row)
@@ -114,6 +118,10 @@ func (d dialect) cut(p *Piece, row []byte) {
 	}
 	cells := p.cells[:0]
 	for at := 0; at <= len(row); {
+		if len(cells) == maxColumns {
+			cells = append(cells, cell{text: row[at:]})
+			break
+		}
 		start := at
 		for d.isPadding(jsonscan.ByteAt(row, start)) {
 			start++

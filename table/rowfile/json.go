@@ -108,8 +108,11 @@ func (r *Reader) noteOuterObject(text []byte) {
 		if value[0] == '[' && (string(name) == `"columns"` || string(name) == `"data"`) {
 			split++
 		}
+		if members++; alike < members-1 { // the columns of a table would all be alike
+			return
+		}
 		outline := outlineOf(value)
-		if members++; members == 1 {
+		if members == 1 {
 			first = outline
 		}
 		if outline != "" && outline == first {
@@ -125,14 +128,20 @@ func (r *Reader) noteOuterObject(text []byte) {
 // written by pandas all have the same outline.
 func outlineOf(value []byte) string {
 	var outline []byte
-	var elements []json.RawMessage
+	var elements []unread
 	if value[0] == '{' {
 		jsonscan.Members(value, func(name, _ []byte) { outline = append(outline, name...) })
-	} else if json.Unmarshal(value, &elements) == nil && len(elements) > 0 {
+	} else if value[0] == '[' && json.Unmarshal(value, &elements) == nil && len(elements) > 0 {
 		outline = fmt.Append(nil, len(elements))
 	}
 	return string(outline)
 }
+
+// unread is a JSON value that takes no memory.
+type unread struct{}
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (*unread) UnmarshalJSON([]byte) error { return nil }
 
 // jsonValues splits a sequence of JSON values into rows. Each element of a top-level array is a row.
 type jsonValues struct {

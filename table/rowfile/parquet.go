@@ -14,7 +14,7 @@ import (
 
 var errEncrypted = errors.New("it is an encrypted Parquet file: decrypt it first, with the program that has its keys")
 
-// parquetRows is how many rows are read at a time. Their pages stay in memory meanwhile.
+// parquetRows is the most rows that are read at a time. Their pages stay in memory meanwhile.
 const parquetRows = 64
 
 // parquetFile is a cursor over the rows of a Parquet file.
@@ -35,9 +35,11 @@ type parquetFile struct {
 }
 
 // catchDamage, when deferred, converts a panic into an error. Both parquet-go and the methods of node may panic on
-// corrupt lengths or levels in a file.
+// corrupt lengths or levels in a file. The latter also panic with errLargeRow.
 func catchDamage(err *error) {
-	if cause := recover(); cause != nil {
+	if cause := recover(); cause == errLargeRow {
+		*err = errLargeRow
+	} else if cause != nil {
 		*err = fmt.Errorf("the Parquet file is corrupt: %v", cause)
 	}
 }
@@ -70,6 +72,11 @@ func (f *parquetFile) advance() error {
 			if len(f.groups) == 0 {
 				return io.EOF
 			}
+			batch, err := batchRows(&f.stored[0])
+			if err != nil {
+				return err
+			}
+			f.buffer = f.buffer[:batch]
 			f.rows = readRows(f.in, f.groups[0], f.stored[0].Columns)
 			f.groups, f.stored = f.groups[1:], f.stored[1:]
 		}

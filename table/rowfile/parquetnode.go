@@ -110,7 +110,7 @@ func (n *node) append(dst []byte, row leaves) []byte {
 	present := !n.skipIfAbsent(row)
 	switch {
 	case !n.repeated && present:
-		return n.appendOne(dst, row)
+		return n.appendOne(limited(dst), row)
 	case !n.repeated:
 		return append(dst, "null"...)
 	}
@@ -119,16 +119,29 @@ func (n *node) append(dst []byte, row leaves) []byte {
 		brackets = "{}"
 	}
 	for dst = append(dst, brackets[0]); present; {
-		dst = append(n.appendOne(dst, row), ',')
+		dst = append(n.appendOne(limited(dst), row), ',')
 		present = len(row[n.firstLeaf]) > 0 && row[n.firstLeaf][0].RepetitionLevel() >= n.repetition
 	}
 	return columns.CloseList(dst, brackets[1])
 }
 
+// limited returns the text of a piece, unless its last row is too large. A dictionary lets a small file repeat a large
+// value.
+func limited(text []byte) []byte {
+	if len(text) > pieceBytes+MaxRowBytes {
+		panic(errLargeRow)
+	}
+	return text
+}
+
 func (n *node) appendOne(dst []byte, row leaves) []byte {
 	switch {
 	case n.write != nil:
-		return n.write(dst, n.take(row))
+		value := n.take(row)
+		if n.hasBytes && len(value.ByteArray()) > MaxRowBytes {
+			panic(errLargeRow)
+		}
+		return n.write(dst, value)
 	case n.variant != nil:
 		dst, _ = n.appendVariant(dst, row)
 		return dst

@@ -1,7 +1,6 @@
 package rowfile
 
 import (
-	"cmp"
 	"io"
 
 	"github.com/parquet-go/parquet-go"
@@ -15,7 +14,9 @@ func readRows(in RandomAccess, group parquet.RowGroup, stored []format.ColumnChu
 	var chunks []parquet.ColumnChunk
 	sources := chunkSources(in, stored)
 	for i, chunk := range group.ColumnChunks() {
-		chunks = append(chunks, sequentialChunk{chunk.(*parquet.FileColumnChunk), sources[i]})
+		start := chunkStart(&stored[i])
+		guard := &pageGuard{in: sources[i], next: start, end: start + stored[i].MetaData.TotalCompressedSize}
+		chunks = append(chunks, sequentialChunk{chunk.(*parquet.FileColumnChunk), guard})
 	}
 	return parquet.NewColumnChunkRowReader(chunks)
 }
@@ -26,7 +27,7 @@ func chunkSources(in RandomAccess, stored []format.ColumnChunk) []io.ReaderAt {
 	sources, ends := make([]io.ReaderAt, len(stored)), make([]int64, len(stored))
 	first, last := in.Size(), int64(0)
 	for i := range stored {
-		start := cmp.Or(stored[i].MetaData.DictionaryPageOffset, stored[i].MetaData.DataPageOffset)
+		start := chunkStart(&stored[i])
 		ends[i] = min(start+stored[i].MetaData.TotalCompressedSize, in.Size())
 		first, last = min(first, max(start, 0)), max(last, ends[i])
 	}
@@ -45,19 +46,23 @@ func chunkSources(in RandomAccess, stored []format.ColumnChunk) []io.ReaderAt {
 
 type sequentialChunk struct {
 	*parquet.FileColumnChunk
-	in io.ReaderAt
+	in *pageGuard
 }
 
 // Pages implements parquet.ColumnChunk.
 func (c sequentialChunk) Pages() parquet.Pages {
-	return sequentialPages{c.PagesFrom(c.in)}
+	return &sequentialPages{Pages: c.PagesFrom(c.in), guard: c.in}
 }
 
-type sequentialPages struct{ parquet.Pages }
+type sequentialPages struct {
+	parquet.Pages
+	guard     *pageGuard
+	rowValues int // of the last row that has begun
+}
 
 // SeekToRow does nothing. The only seek is to row 0 before the first read, and it would skip the dictionary page's
 // checksum.
-func (sequentialPages) SeekToRow(int64) error { return nil }
+func (*sequentialPages) SeekToRow(int64) error { return nil }
 
 // codecs returns an option that makes parquet-go's codecs accept empty input, which some writers store for a page of
 // nulls.

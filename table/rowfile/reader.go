@@ -31,6 +31,9 @@ const (
 	// MaxRowBytes limits the size of a row, and thus the memory used for text without line breaks. It is well above the
 	// roughly 1 MiB that topics accept by default.
 	MaxRowBytes = 32 << 20
+	// maxEmptyLines limits the consecutive lines without content, of which a small compressed file can have billions. It
+	// is twice the rows of a spreadsheet.
+	maxEmptyLines = 2 << 20
 	// maxNotes limits the warnings that one call of Notes returns, so that they fit on a screen even for a wide table.
 	maxNotes = 20
 )

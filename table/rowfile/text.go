@@ -205,12 +205,17 @@ type cutter struct {
 	skip   int64 // the number of leading title and header lines to skip
 
 	count int64  // lines or rows consumed so far
+	empty int    // the number of consecutive cuts without content
 	rest  []byte // input that was read but not yet split into rows
 	err   error  // the error, including io.EOF, that ended reading the input
 }
 
 func (c *cutter) fill(p *Piece) error {
 	for len(p.rows) == 0 {
+		if c.empty > maxEmptyLines {
+			return fmt.Errorf("after %s %d: more than %d lines in a row are empty or comments: remove them", c.unit,
+				c.count, maxEmptyLines)
+		}
 		p.text = p.text[:0]
 		c.read(p, pieceBytes)
 		used := c.cutRows(p)
@@ -269,13 +274,16 @@ func (c *cutter) read(p *Piece, size int) {
 }
 
 func (c *cutter) cutRows(p *Piece) (used int) {
-	for used < len(p.text) && len(p.rows) < pieceRows {
+	for used < len(p.text) && len(p.rows) < pieceRows && c.empty <= maxEmptyLines {
 		next := c.split(p.text[used:], c.err == io.EOF && len(p.text) >= len(c.rest))
 		if next.size == 0 {
 			break
 		}
 		if (len(next.row) > 0 || next.keep) && c.count >= c.skip {
 			p.rows = append(p.rows, rawRow{number: c.count + 1, text: next.row, err: next.err})
+		}
+		if c.empty++; len(next.row) > 0 {
+			c.empty = 0
 		}
 		used += next.size
 		c.count += next.count

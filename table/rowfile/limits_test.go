@@ -1,0 +1,23 @@
+package rowfile
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestLargeTextTakesLittleMemory(t *testing.T) {
+	const size = 4 << 20
+	for name, c := range map[string]textCase{
+		"a long array":            {content: `{"a":[` + strings.Repeat("0,", size/2) + "0]}", options: Options{Fields: []string{"b"}}, rows: `[""]`},
+		"many cells":              {content: "a,b\n1,2\n" + strings.Repeat("x,", size/2) + "\n", rows: `{"a":1,"b":2}`, told: "line 3: the table has 2"},
+		"many columns":            {content: strings.Repeat("x,", maxColumns) + "x\n", options: Options{Format: CSV}, told: "more than 65536 columns"},
+		"blank lines after JSON":  {content: "{}\n" + strings.Repeat("\n", size) + "{}", rows: "{}", told: "lines in a row are empty"},
+		"blank lines after a row": {content: "a,b\n1,2\n" + strings.Repeat("\n", size), rows: `{"a":1,"b":2}`, told: "lines in a row are empty"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			if bytes := allocated(func() { c.run(t) }); bytes > 16*size {
+				t.Errorf("%d MiB were allocated", bytes>>20)
+			}
+		})
+	}
+}
