@@ -19,6 +19,7 @@ type bucket struct {
 	written  string        // what precedes the key in File.Name
 	identity string        // what precedes the key in File.Path
 	reading  *atomic.Int64 // see Finder
+	skipped  *[]string     // see Finder
 	// formats has the table format of the directories that have been examined, or "" for one that is no table's root.
 	formats map[string]string
 }
@@ -37,7 +38,7 @@ func (f *Finder) bucket(ctx context.Context, where location) (*bucket, error) {
 	}
 	f.buckets[name] = &bucket{
 		store: store, written: where.written, identity: where.store.Scheme + "://" + where.store.Host + "/",
-		reading: &f.reading, formats: map[string]string{},
+		reading: &f.reading, skipped: &f.skipped, formats: map[string]string{},
 	}
 	return f.buckets[name], nil
 }
@@ -56,8 +57,7 @@ func (b *bucket) find(ctx context.Context, key string) (files []*File, warning s
 	case err != nil:
 		return nil, "", fmt.Errorf("%s: %w", arg, b.explain(err, "list the bucket and read its objects"))
 	case len(files) == 0:
-		return nil, "", fmt.Errorf("%s: %w; check the key, prefix or pattern (names that begin with _ or a dot are "+
-			"skipped)", arg, errNoFiles)
+		return nil, "", fmt.Errorf("%s: %w; check the key, prefix or pattern", arg, errNoFiles)
 	}
 	if warning, err = checkTables(arg, files, b.tableOf); err != nil {
 		return nil, "", err
@@ -128,8 +128,16 @@ func (b *bucket) list(ctx context.Context, root, prefix string, pattern []string
 	err = b.store.List(ctx, prefix, "", func(object objectstore.ObjectInfo) error {
 		b.noteTable(object.Key)
 		elements := strings.Split(object.Key[len(root):], "/")
-		if !slices.ContainsFunc(elements, isSkipped) && matches(pattern, elements) {
+		switch at := slices.IndexFunc(elements, isSkipped); {
+		case !matches(pattern, elements):
+		case at < 0:
 			files = append(files, b.file(object))
+		default:
+			rest := strings.Join(elements[at+1:], "/")
+			if name, all := b.written+object.Key[:len(object.Key)-len(rest)], *b.skipped; len(all) == 0 ||
+				all[len(all)-1] != name {
+				*b.skipped = append(all, name)
+			}
 		}
 		return nil
 	})

@@ -73,6 +73,35 @@ func TestFindExpandsAlikeOnDiskAndInEachStore(t *testing.T) {
 	}
 }
 
+func TestFindNamesWhatItLeavesOut(t *testing.T) {
+	tree := []string{"d/a.csv", "d/_day=1/b.csv", "d/_SUCCESS", "d/.old/c.csv", "d/.old/e/f.csv", "d/a.csv.rejected"}
+	check := func(t *testing.T, finder *Finder, prefix string, url func(string) string) {
+		for arg, want := range map[string]string{"d": "d/.old/ d/_SUCCESS d/a.csv.rejected", "d/**/*.csv": "d/.old/"} {
+			files, _, err := finder.Find(t.Context(), url(arg))
+			must(t, err)
+			wantNames(t, arg, files, prefix, "d/_day=1/b.csv", "d/a.csv")
+			if got := strings.ReplaceAll(strings.Join(finder.TakeSkipped(), " "), prefix, ""); got != want {
+				t.Errorf("%s: skipped %s, want %s", arg, got, want)
+			}
+		}
+		_, _, err := finder.Find(t.Context(), url("d/_S*"))
+		wantError(t, err, "no files found", "skipped 1", "d/_SUCCESS")
+	}
+	on(t, "s3", func(t *testing.T, w world) {
+		w.putNames(tree...)
+		check(t, w.finder, "s3://archive/", func(key string) string { return w.URL("s3", key) })
+	})
+	root := writeTree(t, tree...) + "/"
+	check(t, new(Finder), root, func(name string) string { return root + name })
+
+	var finder Finder
+	must(t, os.Symlink(root+"d", "d/_day=1/link"))
+	_, _, err := finder.Find(t.Context(), "d/_day=1/**/*.csv")
+	if got := finder.TakeSkipped(); err != nil || !slices.Equal(got, []string{"d/_day=1/link/"}) {
+		t.Errorf("skipped %q, %v", got, err)
+	}
+}
+
 func TestFindTakesTheKeysOfOtherPrograms(t *testing.T) {
 	keys := []string{"t/a+b+0000.json", "t/ts=2020-01-01 00%3A00/x y", "t/100%/#1", "t/12:30/a&b;c@d", "t/größe/日本😀",
 		"t/a%20b", "t/a b", "t/end./x."}

@@ -21,6 +21,7 @@ type Finder struct {
 	tables    managedTables      // of the local disk
 	reading   atomic.Int64       // the number of open objects that share cacheBytes
 	transport http.RoundTripper  // nil, except in tests
+	skipped   []string           // see TakeSkipped
 }
 
 var errNoFiles = errors.New("no files found")
@@ -35,6 +36,36 @@ func IsURL(arg string) bool {
 // Find fails if there are no files, or if a directory or pattern includes files of a Delta Lake, Hudi or Iceberg table.
 // A file of such a table that is named explicitly only gets a warning.
 func (f *Finder) Find(ctx context.Context, arg string) (files []*File, warning string, err error) {
+	before := len(f.skipped)
+	files, warning, err = f.find(ctx, arg)
+	if errors.Is(err, errNoFiles) && len(f.skipped) > before {
+		err = fmt.Errorf("%w; %s", err, DescribeSkipped(sortedSet(f.skipped[before:])))
+	}
+	return files, warning, err
+}
+
+// TakeSkipped returns the sorted names of the files and directories that Find has left out since the last call,
+// although they match its argument. The name of a directory ends with a slash.
+func (f *Finder) TakeSkipped() []string {
+	names := sortedSet(f.skipped)
+	f.skipped = nil
+	return names
+}
+
+func sortedSet(names []string) []string { return slices.Compact(slices.Sorted(slices.Values(names))) }
+
+// DescribeSkipped returns a message that counts the names from TakeSkipped, and quotes the first few.
+func DescribeSkipped(names []string) string {
+	const listed = 5
+	list := strings.Join(names[:min(len(names), listed)], ", ")
+	if len(names) > listed {
+		list += ", …"
+	}
+	return fmt.Sprintf("skipped %d as hidden, special or rejected rows: %s; to import one, name it as an argument",
+		len(names), list)
+}
+
+func (f *Finder) find(ctx context.Context, arg string) (files []*File, warning string, err error) {
 	if !IsURL(arg) {
 		return f.findLocal(ctx, arg, "")
 	}
@@ -106,9 +137,10 @@ func parseLocation(arg string) (location, error) {
 }
 
 // isSkipped reports whether directories and patterns skip a file or directory of this name. Like Spark, they skip names
-// that begin with _ or a dot.
+// that begin with a dot or with _, except for those of partitions, such as _day=1.
 func isSkipped(name string) bool {
-	return strings.HasPrefix(name, "_") || strings.HasPrefix(name, ".") || strings.HasSuffix(name, RejectedSuffix)
+	return strings.HasPrefix(name, "_") && !strings.Contains(name, "=") || strings.HasPrefix(name, ".") ||
+		strings.HasSuffix(name, RejectedSuffix)
 }
 
 // sortByName sorts files, and removes those that a pattern has matched more than once.

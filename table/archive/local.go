@@ -23,10 +23,11 @@ type walk struct {
 	scheme  string // fileScheme, or "" for local files
 	workDir string
 	files   []*File
+	skipped *[]string // see Finder
 }
 
 func (f *Finder) findLocal(ctx context.Context, arg, scheme string) (_ []*File, warning string, err error) {
-	w := walk{scheme: scheme}
+	w := walk{scheme: scheme, skipped: &f.skipped}
 	if scheme != "" {
 		arg = filepath.Clean(arg)
 	}
@@ -95,21 +96,36 @@ func (w *walk) match(ctx context.Context, folder string, pattern []string) error
 			return fmt.Errorf("%s: %w", pattern[0], err)
 		}
 		switch name := filepath.Join(folder, entry.Name()); {
-		case !fits || isSkipped(entry.Name()):
-		case entry.IsDir():
+		case !fits:
+		case entry.IsDir() && !isSkipped(entry.Name()):
 			err = w.match(ctx, name, rest)
-		case len(pattern) == 1 && entry.Type()&^fs.ModeSymlink == 0:
-			var info fs.FileInfo
-			if info, err = os.Stat(name); err != nil {
-				info, err = entry.Info() // a broken link fails when it is opened
-			}
-			if err == nil {
-				w.add(name, info)
-			}
+		case len(pattern) == 1 || !entry.Type().IsRegular():
+			err = w.visit(name, entry, len(pattern) == 1)
 		}
 		if err != nil {
 			return err
 		}
+	}
+	return nil
+}
+
+// visit adds an entry that is not searched to the files or to the skipped names. matched is true if it matches the
+// whole pattern. Otherwise only what is below it could.
+func (w *walk) visit(name string, entry fs.DirEntry, matched bool) error {
+	info, err := os.Stat(name)
+	if err != nil {
+		if info, err = entry.Info(); err != nil { // a broken link fails when it is opened
+			return err
+		}
+	}
+	switch {
+	case info.IsDir():
+		*w.skipped = append(*w.skipped, w.scheme+name+"/")
+	case !matched:
+	case isSkipped(entry.Name()) || info.Mode().Type()&^fs.ModeSymlink != 0:
+		*w.skipped = append(*w.skipped, w.scheme+name)
+	default:
+		w.add(name, info)
 	}
 	return nil
 }

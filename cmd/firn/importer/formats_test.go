@@ -19,3 +19,12 @@ func TestAFileThatWasBegunAsCSVNeedsNoEvidence(t *testing.T) {
 	u.firn("import t words.txt --create --input-format csv", 0, "imported 1 record")
 	u.firn("import t words.txt", 0, "1 in earlier runs")
 }
+
+func TestWhatADirectorySkipsIsNamed(t *testing.T) {
+	u := newUser(t)
+	for _, name := range []string{"d/a.jsonl", "d/_day=1/b.jsonl", "d/_old/c.jsonl", "d/.e.jsonl"} {
+		save(t, name, `{"file":"`+name+`"}`)
+	}
+	u.firn("import t d --create", 0, "imported 2 records", "skipped 2 ", "d/.e.jsonl, d/_old/;")
+	u.firn("import t d d/_old -f json", 0, "skipped 1 ", `"skipped"`, "d/_old/c.jsonl")
+}

@@ -113,6 +113,7 @@ func Command() *cobra.Command {
 			debug.SetMemoryLimit(heapBytes + int64(len(inputs))*heapBytesPerFile)
 		}
 		j.finder, j.arguments, j.inputs, j.began = &finder, args[1:], inputs, began
+		j.noteLeftOut()
 		return j.run(cmd.Context())
 	})
 }

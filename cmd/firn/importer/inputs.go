@@ -126,6 +126,18 @@ func findInputs(ctx context.Context, finder *archive.Finder, args []string, stdi
 	return append(inputs, exported...), nil
 }
 
+// noteLeftOut names what the directories and patterns have skipped, unless another argument names it.
+func (j *job) noteLeftOut() {
+	named := map[string]bool{}
+	for _, arg := range j.arguments {
+		named[filepath.Clean(arg)] = true
+	}
+	j.skipped = slices.DeleteFunc(j.finder.TakeSkipped(), func(name string) bool { return named[filepath.Clean(name)] })
+	if len(j.skipped) > 0 {
+		j.note(archive.DescribeSkipped(j.skipped))
+	}
+}
+
 // exportArgument is the argument of the files of `firn export`.
 const exportArgument = 1 << 30
 

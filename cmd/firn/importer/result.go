@@ -31,6 +31,8 @@ type imported struct {
 	Rejected int64          `json:"rejected"` // number of rows rejected in all runs
 	Seconds  float64        `json:"seconds"`
 	Files    []importedFile `json:"files"` // in the order of the import, up to one that has failed
+	// Skipped names the files and directories that are left out because they are hidden or special.
+	Skipped []string `json:"skipped,omitempty"`
 
 	Layout          layout   `json:"layout"`
 	Order           string   `json:"order"`
@@ -94,7 +96,7 @@ func (p *preview) add(record *kgo.Record) {
 // result reports what is committed. Unless the run is complete, it ends with the first unfinished file.
 func (j *job) result(complete bool) *imported {
 	result := &imported{Topic: j.topic.name, Bytes: j.sent.bytes, Files: make([]importedFile, 0, len(j.inputs)),
-		Layout: j.layoutName(), Order: j.order(), TransactionalID: j.runName, DryRun: j.dryRun}
+		Layout: j.layoutName(), Order: j.order(), TransactionalID: j.runName, DryRun: j.dryRun, Skipped: j.skipped}
 	if j.dryRun {
 		result.TransactionalID, result.Preview, j.sent.Partitions = "", &j.sent.preview, j.topic.partitions
 	}

@@ -36,6 +36,7 @@ type job struct {
 
 	finder    *archive.Finder
 	arguments []string
+	skipped   []string // the files and directories that the arguments match, but that are not read
 	inputs    []*input
 	runName   string             // the transactional id; empty until the topic exists
 	resuming  bool               // inputs has only the unfinished ones, which the run claims again after an outage

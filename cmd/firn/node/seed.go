@@ -39,7 +39,8 @@ func seed(ctx context.Context, logger *slog.Logger, dir, broker, dataDir string)
 	}
 	topics, ignored, err := readSeedDir(dir)
 	if len(ignored) > 0 {
-		logger.Warn("ignoring seed files without an extension such as .csv, .jsonl or .parquet", "files", ignored)
+		logger.Warn("ignoring seed files that are hidden or lack an extension such as .csv, .jsonl or .parquet",
+			"files", ignored)
 	}
 	if err != nil || len(topics) == 0 {
 		return err

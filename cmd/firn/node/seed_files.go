@@ -17,8 +17,8 @@ type seedTopic struct {
 	flags  []string
 }
 
-// readSeedDir returns the topics of a seed directory by name, and the files that it ignored for lack of a known
-// extension.
+// readSeedDir returns the topics of a seed directory by name, and the entries that it ignored because they are hidden
+// or lack a known extension.
 func readSeedDir(dir string) (topics map[string]seedTopic, ignored []string, err error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
@@ -29,6 +29,9 @@ func readSeedDir(dir string) (topics map[string]seedTopic, ignored []string, err
 	topics = map[string]seedTopic{}
 	for _, entry := range entries {
 		if strings.ContainsAny(entry.Name()[:1], "._") { // skip hidden files, as `firn import` does
+			if !strings.HasPrefix(entry.Name(), "..") { // Kubernetes keeps a ConfigMap's content there
+				ignored = append(ignored, entry.Name())
+			}
 			continue
 		}
 		path := filepath.Join(dir, entry.Name())

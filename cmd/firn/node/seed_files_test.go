@@ -24,7 +24,7 @@ func TestSeedFilesNameTheirTopics(t *testing.T) {
 		inputs: []string{"shop.orders.CSV.gz", "shop.orders.jsonl"},
 		flags:  []string{"--key=order id", "-c=a=b", "--force", "--time-format=%d %m"},
 	}}
-	if diff := cmp.Diff(want, got, cmp.AllowUnexported(seedTopic{})) + cmp.Diff([]string{"README.md"}, ignored); diff != "" || err != nil {
+	if diff := cmp.Diff(want, got, cmp.AllowUnexported(seedTopic{})) + cmp.Diff([]string{".keep", "README.md"}, ignored); diff != "" || err != nil {
 		t.Errorf("%v\n%s", err, diff)
 	}
 	for _, line := range []string{"key=id", "--key id --time at"} {
