@@ -16,7 +16,7 @@ func splitJSONLine(text []byte, whole bool) cut {
 	size := lineEnd(text, 0, whole)
 	row := bytes.TrimSpace(bytes.TrimPrefix(text[:size], []byte(byteOrderMark)))
 	if isRemark(row) {
-		row = nil
+		return cut{size: size, count: 1, comment: size > 0 && !isFence(row)}
 	}
 	return cut{size: size, count: 1, row: bytes.TrimSuffix(row, []byte(","))}
 }
@@ -37,7 +37,7 @@ func isRemark(line []byte) bool {
 
 // openJSON sets up JSON parsing, and returns the part of head where the rows begin.
 func (r *Reader) openJSON(head []byte, c *cutter) ([]byte, error) {
-	values := &jsonValues{onlyFirst: r.options.Array != "", rejectCut: r.options.RejectCutRow}
+	values := &jsonValues{rejectCut: r.options.RejectCutRow}
 	c.split, c.end, r.decode = values.split, values.end, newPicker(r.options.Fields).decodeValue
 	if r.options.Array == "" {
 		return head, nil
@@ -45,7 +45,7 @@ func (r *Reader) openJSON(head []byte, c *cutter) ([]byte, error) {
 	decoder := json.NewDecoder(bytes.NewReader(head))
 	found := true
 	for name := range strings.SplitSeq(r.options.Array, ".") {
-		found = found && enterField(decoder, name)
+		found, values.outer = found && enterField(decoder, name), values.outer+1
 	}
 	if token, _ := decoder.Token(); !found || token != json.Delim('[') {
 		return nil, fmt.Errorf("--rows: no array %q starts in the first %d MiB", r.options.Array, sampleBytes>>20)
@@ -145,32 +145,51 @@ func (*unread) UnmarshalJSON([]byte) error { return nil }
 
 // jsonValues splits a sequence of JSON values into rows. Each element of a top-level array is a row.
 type jsonValues struct {
-	onlyFirst bool // ignore everything after the first array
+	outer     int  // with Options.Array, the objects around that array that are not yet closed
 	rejectCut bool // see Options.RejectCutRow
 	inArray   bool
-	done      bool
+	done      bool // the array of Options.Array has ended
 }
+
+var errAfterRows = errors.New("it follows the object that --rows reads: put each such object into a file of its own")
 
 func (j *jsonValues) split(text []byte, whole bool) cut {
 	switch c := text[0]; {
-	case j.done:
-		return cut{size: len(text)}
 	case c == ',' || c <= ' ':
 		return cut{size: jsonscan.SkipSpace(text, 1)}
-	case c == '[' && !j.inArray, c == ']' && j.inArray:
-		j.inArray, j.done = c == '[', c == ']' && j.onlyFirst
+	case j.done && j.outer > 0:
+		return j.skipMember(text)
+	case c == '[' && !j.inArray && !j.done, c == ']' && j.inArray:
+		j.inArray, j.done = c == '[', c == ']' && j.outer > 0
 		return cut{size: 1}
 	case c == '#' || c == '/' || c == '`':
 		if size := lineEnd(text, 0, whole); size == 0 || isRemark(bytes.TrimSpace(text[:size])) {
-			return cut{size: size}
+			return cut{size: size, comment: size > 0 && c != '`'}
 		}
 	}
+	return j.splitValue(text, whole)
+}
+
+// skipMember passes over a field that follows the array of rows, or over the end of an object around it.
+func (j *jsonValues) skipMember(text []byte) cut {
+	if text[0] == '}' {
+		j.outer--
+		return cut{size: 1}
+	}
+	return cut{size: valueEnd(text)}
+}
+
+func (j *jsonValues) splitValue(text []byte, whole bool) cut {
 	size := valueEnd(text)
 	if stray := !j.inArray && text[0] != '{'; size == 0 && whole && (stray || j.rejectCut) {
 		j.inArray = false // keep end from reporting the truncation a second time
 		return cut{size: len(text), count: 1, row: text, err: errors.New("the file ends in the middle of this value")}
 	}
-	return cut{size: size, count: 1, row: bytes.TrimSpace(text[:size])}
+	next := cut{size: size, count: 1, row: bytes.TrimSpace(text[:size])}
+	if j.done {
+		next.err = errAfterRows
+	}
+	return next
 }
 
 func (j *jsonValues) end() error {

@@ -57,7 +57,10 @@ func (r *Reader) openText(raw *bufio.Reader) error {
 			return err
 		}
 	}
-	c := &cutter{unit: r.Unit()}
+	comments := &doubt{reason: "a line that starts with # or // is a comment, and produces no record"}
+	c := &cutter{unit: r.Unit(), onComment: func(text []byte) {
+		r.count(nil, comments, 1, func() string { return fmt.Sprintf("%.40q", bytes.TrimSpace(text)) })
+	}}
 	switch r.Format {
 	case JSON:
 		start.text, err = r.openJSON(start.text, c)
@@ -192,6 +195,8 @@ type cut struct {
 	row   []byte // empty if the consumed text is not a row
 	keep  bool   // true if row counts as a row even when it is empty
 	err   error  // why the row is invalid
+	// comment is true if the consumed text is a comment.
+	comment bool
 }
 
 // cutter splits a text input into Pieces of whole rows.
@@ -200,6 +205,8 @@ type cutter struct {
 	split func(text []byte, whole bool) cut
 	end   func() error // if set, returns an error unless the text may end here
 	unit  string
+	// onComment, if set, is called with each comment.
+	onComment func(text []byte)
 	// advice is appended to the error about a row that is cut off.
 	advice string
 	skip   int64 // the number of leading title and header lines to skip
@@ -281,6 +288,9 @@ func (c *cutter) cutRows(p *Piece) (used int) {
 		}
 		if (len(next.row) > 0 || next.keep) && c.count >= c.skip {
 			p.rows = append(p.rows, rawRow{number: c.count + 1, text: next.row, err: next.err})
+		}
+		if next.comment && c.onComment != nil {
+			c.onComment(p.text[used:][:next.size])
 		}
 		if c.empty++; len(next.row) > 0 {
 			c.empty = 0

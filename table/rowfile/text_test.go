@@ -151,7 +151,9 @@ func TestATableIsTheSameHoweverItWasSaved(t *testing.T) {
 		"an array in an object":  {content: `{"n":[1],"a":{"b":` + array + `},"z":[2]}`, options: Options{Array: "a.b"}},
 		"an array that is cut":   {content: array[:len(array)-1], told: "after row 3: the file is truncated"},
 		"a bad element":          {content: `[{"a":NaN},` + array[1:], told: "row 1: it is not JSON near"},
-		"a comment and a fence":  {content: "```json\n// sales\n" + asJSON + "```"},
+		"a comment and a fence":  {content: "```json\n// sales\n" + asJSON + "```", told: `"// sales": a line that starts with`},
+		"a comment in an array":  {content: "[\n# sales\n" + array[1:], told: `"# sales": a line that starts with`},
+		"a second outer object":  {content: `{"a":` + array + `,"z":"}"}` + "\n" + `{"a":[1]}`, options: Options{Array: "a"}, told: "row 4: it follows"},
 		"a bad first line":       {content: "{\"city\":\n" + asJSON, told: "line 1: it is not JSON"},
 	}
 	for format, text := range map[string]string{"CSV": plain, "JSON Lines": asJSON} {
