@@ -23,7 +23,11 @@ import (
 
 // Undo of a topic and restore from the first checkpoint after it: the groups keep their offsets.
 func TestOffsetsSurviveARestoreSoonAfterAnUndo(t *testing.T) {
-	for name, coordinatorsDown := range map[string]bool{"committed again": false, "not committed again": true} {
+	for name, test := range map[string]struct{ coordinatorsDown, noPoint bool }{
+		"committed again":                        {},
+		"committed again after the newest point": {noPoint: true},
+		"not committed again":                    {coordinatorsDown: true},
+	} {
 		t.Run(name, func(t *testing.T) {
 			settings := []string{"offsets.topic.num.partitions=1", "offsets.topic.replication.factor=1"}
 			testbed.InCluster(t, 1, 0, settings, func(c *testbed.Cluster) {
@@ -37,8 +41,12 @@ func TestOffsetsSurviveARestoreSoonAfterAnUndo(t *testing.T) {
 				c.CommitOffsets("g", "t", 42)
 				c.DeleteTopic("t")
 				c.Sleep(3 * time.Minute)
-				if coordinatorsDown {
+				if test.coordinatorsDown {
 					c.Stop(1)
+				}
+				if test.noPoint {
+					points := objectstoretest.KeyContains("/backup/points/")
+					c.Members[4].Bucket.SetRules(objectstoretest.Rule{When: points, Then: objectstoretest.Refuse()})
 				}
 				c.UndoTopic("t", "")
 				c.Sleep(time.Second)
@@ -47,7 +55,7 @@ func TestOffsetsSurviveARestoreSoonAfterAnUndo(t *testing.T) {
 				c.Sleep(5 * time.Second)
 				c.Crash(machine.LoseAllUnsynced, c.Running()...)
 				c.Wipe(1, 4)
-				c.Restore(4, firn.RestoreOptions{})
+				c.Restore(4, firn.RestoreOptions{AllowDamaged: test.noPoint}) // the other topic's records are lost then
 				c.Begin(4)
 				c.ExpectOffset("g", "t", 42)
 			})

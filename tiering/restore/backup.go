@@ -115,7 +115,7 @@ func (p *planner) addBackup(ctx context.Context, read *checkpoint.Checkpoint, re
 			"the backup was disabled after the restore point, so all committed offsets are those of the checkpoint"})
 		return nil
 	}
-	read.Groups = withConfigs(b.Groups, read.Groups)
+	read.Groups = withConfigs(p.withUnknownTopics(b, read.Groups), read.Groups)
 	return nil
 }
 
