@@ -23,7 +23,6 @@ const intervalSetting = "firn.backup.interval.ms"
 func withDefault(t *testing.T, nodes int, body func(c *testbed.Cluster)) {
 	t.Helper()
 	testbed.InCluster(t, 1, nodes, []string{fmt.Sprint("default.replication.factor=", nodes)}, func(c *testbed.Cluster) {
-		c.DefaultBackup = true
 		body(c)
 	})
 }

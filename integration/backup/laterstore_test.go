@@ -122,7 +122,6 @@ func TestTopicsThatLostSettingsFilesLeftUntieredStaySoAfterARestore(t *testing.T
 
 func TestStoreDefaultsWaitForABrokerWithAnotherStore(t *testing.T) {
 	testbed.InCluster(t, 1, 1, nil, func(c *testbed.Cluster) {
-		c.DefaultBackup = true
 		c.SetStore("", 1, 2)
 		c.Begin(1, 2)
 		createPlain(c, "t")

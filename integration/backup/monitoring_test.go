@@ -180,7 +180,6 @@ func TestHealthWarnsOfVersionsThatCannotBeDeleted(t *testing.T) {
 func TestHealthSuggestsTheBackupUntilItIsSet(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := testbed.NewWorld(t)
-		w.DefaultBackup = true
 		locked := objectstore.NewVersionedMemory()
 		locked.SetLocked(true) // so that the backup is off by default
 		h := w.NewHost("n1", locked, "firn.object.store="+testbed.SharedStore)

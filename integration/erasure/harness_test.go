@@ -56,7 +56,7 @@ func whileErasing(t *testing.T, topic map[string]string, body func(e *erasing), 
 		c.CreateOn([]int{1, 2, 3}, "t", configs)
 		e := &erasing{Cluster: c}
 		e.write(400)
-		c.Sleep(3 * time.Second)
+		c.Sleep(8 * time.Second) // uploads wait for a restore point
 		body(e)
 	})
 }

@@ -17,7 +17,7 @@ import (
 func afterALoss(t *testing.T, level int16, body func(*testbed.Cluster)) {
 	settings := []string{
 		"firn.tier.gc.grace.ms=10000", "firn.tier.upload.deadline.ms=10000", "firn.log.flush.policy=os",
-		"firn.backup.interval.ms=0",
+		testbed.NoBackup, // it would store the records whose loss is the subject
 	}
 	testbed.InCluster(t, 1, 1, settings, func(c *testbed.Cluster) {
 		c.BeginAt(level, 1)

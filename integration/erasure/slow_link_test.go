@@ -19,7 +19,12 @@ func TestASlowUploadBringsNoErasedRecordBack(t *testing.T) {
 			e.Sleep(20 * time.Second)
 			e.Must(testbed.Unregister(e.Client(), 1))
 		},
-		"records deleted": func(e *erasing) { e.Must(e.DeleteBelow(e.EndOf("t", 0))) },
+		"records deleted": func(e *erasing) {
+			end := e.EndOf("t", 0)
+			e.Must(e.DeleteBelow(end))
+			// Until the next restore point they are only hidden, and the erasure would rewrite them over the slow link.
+			e.Within(10*time.Second, "the records are removed", func() bool { return e.TierOfT().Start == end })
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			whileErasing(t, map[string]string{"firn.remote.pack": "false", "firn.undo.ms": "0"}, func(e *erasing) {

@@ -73,9 +73,10 @@ func TestHealthReportsStalledWork(t *testing.T) {
 		}
 		c.ProduceBatches("events", 0, 50, 600)
 		c.Sleep(time.Minute)
-		c.ExpectHealth(1, "bucket_silent", "two_replicas")
+		c.ExpectHealth(1, "bucket_silent", "backup_behind", "two_replicas")
 		c.Sleep(11 * time.Minute)
-		said := c.ExpectHealth(1, "bucket_silent", "checkpoints_old", "uploads_behind", "groups_stuck", "two_replicas")
+		said := c.ExpectHealth(1, "bucket_silent", "checkpoints_old", "uploads_behind", "backup_behind", "groups_stuck",
+			"two_replicas")
 		if !strings.Contains(said, "Group stuck has members") || !strings.Contains(said, "645 records of lag") {
 			t.Error(said)
 		}

@@ -106,7 +106,8 @@ func TestHistoryBillCountsADedicatedControllerAndDeletedTopics(t *testing.T) {
 }
 
 func TestHistoryRestorePreviewMatchesRestore(t *testing.T) {
-	testbed.InCluster(t, 1, 1, []string{"firn.tier.checkpoint.interval.ms=1000"}, func(c *testbed.Cluster) {
+	// The subject is the preview of what a cluster without the backup loses.
+	testbed.InCluster(t, 1, 1, []string{testbed.NoBackup, "firn.tier.checkpoint.interval.ms=1000"}, func(c *testbed.Cluster) {
 		t := c.T
 		c.Begin(1)
 		v := c.NewVisitor(1)

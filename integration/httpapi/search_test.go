@@ -274,7 +274,7 @@ func TestSearchUsesCallersCurrentPermissions(t *testing.T) {
 		defer live.Body.Close()
 		c.ChangeACLs(apitest.DeleteACLs("ALLOW alice READ TOPIC events"))
 		writeNumbered(c, "events", 30, 0)
-		if body := string(testbed.Try(io.ReadAll(live.Body)).OrFail(c.T)); strings.Contains(body, "v1") || !strings.Contains(body, "TOPIC_AUTHORIZATION_FAILED") {
+		if body := string(testbed.Try(io.ReadAll(live.Body)).OrFail(c.T)); strings.Contains(body, `"messages":[{`) || !strings.Contains(body, "TOPIC_AUTHORIZATION_FAILED") {
 			c.Errorf("once it is taken away: %s", body)
 		}
 	})

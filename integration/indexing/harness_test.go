@@ -52,7 +52,7 @@ func atSite(t *testing.T, seed uint64, broker, topic []string, body func(*site))
 		s := &site{store: objectstore.NewVersionedMemory(), random: rand.New(rand.NewPCG(seed, 0))}
 		s.Host = s.newHost(testbed.NewWorld(t), "n0", append([]string{
 			"firn.object.store=s3://source", "firn.tier.gc.grace.ms=3000", "firn.tier.undo.ms=0",
-			"firn.backup.interval.ms=0", "log.cleaner.backoff.ms=1000",
+			"log.cleaner.backoff.ms=1000",
 		}, broker...))
 		s.Start()
 		s.Create("t", partitions, append([]string{
@@ -76,7 +76,7 @@ func (s *site) write(count int, options ...kgo.Opt) {
 	client := s.Client(append(options, kgo.DisableIdempotentWrite())...)
 	defer client.Close()
 	s.writeWith(client, count)
-	time.Sleep(4 * time.Second)
+	time.Sleep(9 * time.Second) // uploads wait for a restore point
 }
 
 func (s *site) writeWith(client *kgo.Client, count int) {

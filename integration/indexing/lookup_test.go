@@ -5,6 +5,7 @@ package indexing
 import (
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -55,7 +56,9 @@ func TestARestoredClusterUsesAndCompletesTheIndexes(t *testing.T) {
 		s.Must(s.store.Delete(s.Ctx(), before[0]))
 		s.restore()
 		s.awaitIndexed()
-		s.Equal("indexes", s.indexes(), before)
+		s.Equal("indexes, with those of the segments from the backup", len(s.indexes()), len(before)+partitions)
+		isNew := func(key string) bool { return !slices.Contains(before, key) }
+		s.Equal("the earlier indexes", slices.DeleteFunc(s.indexes(), isNew), before)
 		s.expectFound(s.Host, "k7", "rules out the others")
 		s.DeleteTopic("t")
 		s.Eventually("indexes of the deleted topic", func() any { return s.indexes() }, []string{})

@@ -61,6 +61,7 @@ func TestAGroupThatAnOutdatedSurvivorLacksGetsTheOffsetsOfTheCheckpoint(t *testi
 // Node 4 is alone in the ISR when it fails. No checkpoint has the election of node 2 that follows.
 func TestARecoveryLeavesAGapIfALostReplicaWasNotInSync(t *testing.T) {
 	withDefaultTimers(t, func(c *testbed.Cluster) {
+		c.DisableBackup() // with it, the election sets a ceiling, which a checkpoint has at once
 		c.Begin(2)
 		c.CreateOn([]int{4, 2}, "t", testbed.Tiered(map[string]string{"min.insync.replicas": "1"}))
 		c.ProduceBatches("t", 0, 0, 20)

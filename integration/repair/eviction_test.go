@@ -65,19 +65,25 @@ func TestEvictionStopsWhenTheBucketIsTakenOver(t *testing.T) {
 
 func TestEvictionKeepsTheCopiesOfAMissingObject(t *testing.T) {
 	withObjects(t, func(c objectCluster, sent []*kgo.Record) {
+		c.Configure(4, "t", "firn.remote.roll.ms=1000")
+		for range 2 { // only the leader rolls in between
+			sent = append(sent, c.ProduceBatches("t", 0, len(sent), 100)...)
+			c.Sleep(1500 * time.Millisecond)
+		}
+		c.AwaitUploadOfT()
 		end := c.inject(testbed.SegmentPuts(), objectstoretest.Refuse()) // no repair
-		c.damage(c.Segments()[1], "missing")
+		c.damage(c.Segments()[4], "missing")
 		c.setFreeBytes(shortDisk, 1, 2, 3)
-		c.awaitLocalStart(100, 1)
+		c.awaitLocalStart(400, 1)
 		c.BreakBucket(new(objectstoretest.Refuse()))
 		c.setFreeBytes(almostFullDisk, 1, 2, 3)
 		c.Sleep(2 * time.Minute)
-		c.awaitLocalStart(100, 1)
-		c.awaitLocalStart(0, 2, 3) // their first segment ends at 200
+		c.awaitLocalStart(400, 1)
+		c.awaitLocalStart(300, 2, 3) // their segment from there ends at 500
 		c.setFreeBytes(shortDisk, 1, 2, 3)
 		end()
 		c.BreakBucket(nil)
-		c.Within(5*time.Minute, "the repaired object is evicted", func() bool { return c.localStart(1) == 300 })
+		c.Within(5*time.Minute, "the repaired object is evicted", func() bool { return c.localStart(1) == 500 })
 		testbed.ExpectSame(t, c.ReadAll("t", 0), sent)
 	})
 }

@@ -191,6 +191,7 @@ func TestMissingSegmentOfAnOnlyReplicaIsUploadedWhenItIsPutBack(t *testing.T) {
 		c.Begin(1)
 		c.Within(5*time.Minute, "the segment is uploaded", func() bool { return c.TierOfT().End > 54 })
 		testbed.ExpectSame(t, c.ReadTo("t", 0, 0, 80), c.sent)
+		c.Sleep(10 * time.Second) // for a complete restore point
 		c.ExpectHealth(4, "single_replicas")
 	})
 }

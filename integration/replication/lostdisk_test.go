@@ -17,6 +17,7 @@ import (
 	"github.com/firnlog/firn/integration/machine"
 	"github.com/firnlog/firn/integration/testbed"
 	"github.com/firnlog/firn/internal/vfs"
+	"github.com/firnlog/firn/tiering/checkpoint"
 )
 
 // A broker comes back without its disks. Its partitions wait for the operator, who gives up what the bucket does not
@@ -53,26 +54,26 @@ func TestLostDiskContinuesFromBucketAfterUncleanElection(t *testing.T) {
 		if now := c.LeaderEpoch("events", 0); now <= epoch {
 			t.Errorf("the leader epoch goes from %d to %d", epoch, now)
 		}
-		testbed.ExpectSame(t, c.ReadTo("events", 0, 0, remote), sent[:remote])
+		testbed.ExpectSame(t, c.ReadTo("events", 0, 0, 600), sent) // the backup has the active segment
 		more := testbed.Numbered("events", 0, 1000, 300, 100)
 		client := c.Client()
 		defer client.Close()
 		for batch := range slices.Chunk(more, 20) {
 			c.Produce(client, batch...)
 		}
-		if more[0].Offset != remote {
-			t.Errorf("new records begin at %d, and the bucket ends at %d", more[0].Offset, remote)
+		if more[0].Offset != 600+checkpoint.MinMargin {
+			t.Errorf("new records begin at %d, and the backup ends at 600", more[0].Offset)
 		}
 		c.Sleep(10 * time.Minute)
-		if now := c.OffsetAt("events", 0, testbed.LatestTiered) + 1; now <= remote {
+		if now := c.OffsetAt("events", 0, testbed.LatestTiered) + 1; now <= more[0].Offset {
 			t.Errorf("the bucket has what is below %d, as before", now)
 		}
-		testbed.ExpectSame(t, c.ReadTo("events", 0, 0, remote+300), append(sent[:remote:remote], more...))
+		testbed.ExpectSame(t, c.ReadAll("events", 0), append(sent, more...))
 		if err := c.Elect(kadm.ElectLiveReplica, "events"); !errors.Is(err, kerr.ElectionNotNeeded) {
 			t.Errorf("an election with a leader: %v", err)
 		}
 		c.Restart(leader)
-		testbed.ExpectSame(t, c.ReadTo("events", 0, 0, remote+300), append(sent[:remote:remote], more...))
+		testbed.ExpectSame(t, c.ReadAll("events", 0), append(sent, more...))
 	})
 }
 
@@ -92,7 +93,6 @@ func TestLostDiskContinuesInAnotherDirectory(t *testing.T) {
 			sent[topic] = c.ProduceBatches(topic, 0, 0, 600)
 		}
 		c.Sleep(10 * time.Minute)
-		remote := c.OffsetAt("tiered", 0, testbed.LatestTiered) + 1
 		restartWith := func(directories string) {
 			c.Stop(1)
 			c.Member(1).Settings = []string{"log.dirs=" + directories}
@@ -106,14 +106,14 @@ func TestLostDiskContinuesInAnotherDirectory(t *testing.T) {
 		if leader := c.LeaderOf("held", 0); leader != -1 {
 			t.Errorf("node %d leads a topic that does not allow it", leader)
 		}
-		sent["tiered"] = append(sent["tiered"][:remote:remote], c.ProduceBatches("tiered", 0, 1000, 100)...)
+		sent["tiered"] = append(sent["tiered"], c.ProduceBatches("tiered", 0, 1000, 100)...) // the backup has them all
 		sent["local"] = c.ProduceBatches("local", 0, 1000, 100)
 		if first := sent["local"][0].Offset; first != 600 {
 			t.Errorf("a topic without a tier goes on at %d, and its records ended at 600", first)
 		}
 		for _, directories := range []string{fresh, fresh + "," + old} {
 			restartWith(directories)
-			testbed.ExpectSame(t, c.ReadTo("tiered", 0, 0, remote+100), sent["tiered"])
+			testbed.ExpectSame(t, c.ReadAll("tiered", 0), sent["tiered"])
 			testbed.ExpectSame(t, c.ReadTo("local", 0, 600, 700), sent["local"])
 		}
 		testbed.ExpectSame(t, c.ReadTo("held", 0, 0, 600), sent["held"])

@@ -112,7 +112,7 @@ func TestPowerLossOfAllNodesWaitsForRemovedDirectory(t *testing.T) {
 		if p := c.Partition("t"); p.Leader >= 0 {
 			t.Fatalf("the partition is %+v", p)
 		}
-		c.ExpectHealth(1, "partitions_offline", "logs_offline")
+		c.ExpectHealth(1, "partitions_offline", "logs_offline", "backup_behind")
 		testbed.Must(t, c.Elect(kadm.ElectLiveReplica, "t"))
 		c.Sleep(2 * time.Minute)
 		c.AwaitInSync("t")

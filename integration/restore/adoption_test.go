@@ -312,8 +312,8 @@ func TestOwnershipLossEndsSlowUpload(t *testing.T) {
 		c.Members[4].Bucket.SetRules(slow)
 		write(c, "b=2")
 		c.Sleep(10 * time.Second)
+		takeOverNode4(c) // which converts the backup to a segment
 		segments := testbed.CountObjects(c.T, c.Bucket, testbed.SegmentObject)
-		takeOverNode4(c)
 		c.Sleep(time.Hour)
 		if now := testbed.CountObjects(c.T, c.Bucket, testbed.SegmentObject); now != segments {
 			c.Errorf("%d segments have become %d", segments, now)

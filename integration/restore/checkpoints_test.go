@@ -85,7 +85,8 @@ func (w *checkpointer) begin(by int) {
 func (w *checkpointer) write(by int) {
 	w.c.Helper()
 	w.begin(by)
-	w.c.Within(20*time.Second, "a checkpoint has the settings", func() bool {
+	// After failovers, the upload may also wait a minute for a restore point.
+	w.c.Within(80*time.Second, "a checkpoint has the settings", func() bool {
 		return w.c.OffsetAt("busy", w.partition, testbed.LatestTiered) > int64(w.sent-400)
 	})
 }
@@ -200,7 +201,7 @@ func TestCheckpointAfterRestoreHasMarginOfLostCluster(t *testing.T) {
 		c.Wipe(1)
 		c.Restore(1, firn.RestoreOptions{})
 		c.Start(1)
-		got := expectWatermark(c, 0).Topics[0].Partitions[0].Watermark
+		got := expectWatermark(c, 200_000).Topics[0].Partitions[0].Watermark
 		if lost.Margin < 2*checkpoint.MinMargin || got.Margin < lost.Margin*9/10 {
 			t.Errorf("the margin is %d after %d", got.Margin, lost.Margin)
 		}

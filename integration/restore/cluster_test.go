@@ -50,8 +50,23 @@ func committedAt(s *testbed.Scenario, group, topic string) int64 {
 	return offset.At
 }
 
+// backedUpEnd waits for a restore point, and returns the offset at which a restore then ends partition 0.
+func backedUpEnd(s *testbed.Scenario, topic string) int64 {
+	s.Helper()
+	s.Sleep(10 * time.Second)
+	return s.OffsetAt(topic, testbed.Latest)
+}
+
+// withoutBackup are the settings of tests whose subject is the loss of records that were not uploaded as segments.
+var withoutBackup = append([]string{testbed.NoBackup}, testbed.SmallInternalTopics...)
+
 func TestRestoreNeedsOnlyTheBucket(t *testing.T) {
-	testbed.InScenario(t, 80, testbed.SmallInternalTopics, func(s *testbed.Scenario) {
+	t.Run("with the backup", func(t *testing.T) { restoreFromBucket(t, testbed.SmallInternalTopics) })
+	t.Run("without it", func(t *testing.T) { restoreFromBucket(t, withoutBackup) }) // the active segment is lost
+}
+
+func restoreFromBucket(t *testing.T, settings []string) {
+	testbed.InScenario(t, 80, settings, func(s *testbed.Scenario) {
 		s.CreateTopic("events", 1, testbed.Tiered(map[string]string{"max.message.bytes": "123456"}))
 		s.CreateTopic("local", 3, map[string]string{"retention.ms": "77777"})
 		sent := s.ProduceTimed("events", 0, 2000)
@@ -63,6 +78,10 @@ func TestRestoreNeedsOnlyTheBucket(t *testing.T) {
 		s.Must(s.AlterBrokers("log.retention.bytes", "5555555"))
 		s.AwaitCheckpoint()
 		end, epoch, before := s.OffsetAt("events", testbed.LatestTiered)+1, s.LeaderEpoch("events", 0), clusterIDOf(s)
+		want := []firn.RestoreClamp{{Group: "past", Topic: "events", Committed: 1999, Restored: end}}
+		if !slices.Contains(settings, testbed.NoBackup) {
+			end, want = 2000, nil
+		}
 		s.LoseDisks()
 
 		dry := testbed.Try(s.TryRestore(firn.RestoreOptions{DryRun: true}, s.Disks.Bucket)).OrFail(t)
@@ -77,7 +96,6 @@ func TestRestoreNeedsOnlyTheBucket(t *testing.T) {
 		if report.From != before.Hex() || report.Cluster != clusterIDOf(s).Hex() || report.Cluster == report.From {
 			t.Errorf("from %s to %s, the broker is of %s", report.From, report.Cluster, clusterIDOf(s).Hex())
 		}
-		want := []firn.RestoreClamp{{Group: "past", Topic: "events", Committed: 1999, Restored: end}}
 		if !slices.Equal(report.Clamps, want) || len(report.NotCommitted) > 0 {
 			t.Errorf("clamps %+v, not committed %v", report.Clamps, report.NotCommitted)
 		}
@@ -94,7 +112,7 @@ func TestRestoreNeedsOnlyTheBucket(t *testing.T) {
 			t.Errorf("leader epoch %d, it was %d", got, epoch)
 		}
 		s.ExpectEpochEnd("events", epoch, end)
-		if committedAt(s, "within", "events") != 700 || committedAt(s, "past", "events") != end || committedAt(s, "elsewhere", "local") != 0 {
+		if committedAt(s, "within", "events") != 700 || committedAt(s, "past", "events") != min(end, 1999) || committedAt(s, "elsewhere", "local") != 0 {
 			t.Errorf("committed are %d, %d and %d", committedAt(s, "within", "events"), committedAt(s, "past", "events"),
 				committedAt(s, "elsewhere", "local"))
 		}
@@ -167,7 +185,7 @@ func TestRestoreFindsSegmentsMissingFromCheckpoint(t *testing.T) {
 		s.DeleteRecords("events", 600)
 		sent = append(sent, s.ProduceTimed("events", 2000, 500)...)
 		s.AwaitRemoteOnly("events")
-		end := s.OffsetAt("events", testbed.LatestTiered) + 1
+		end := backedUpEnd(s, "events")
 		s.LoseDisks()
 		partition := endOf(t, s.Restore(firn.RestoreOptions{}), "events")
 		if partition.End != end || partition.CheckpointEnd >= 600 || partition.Found < 10 || partition.Start != 600 {
@@ -192,7 +210,7 @@ func TestRestoreBringsBackRecreatedTopicButNotDeletedOne(t *testing.T) {
 		s.CreateTopic("again", 1, testbed.Tiered(map[string]string{"max.message.bytes": "111111"}))
 		sent := s.ProduceTimed("again", 0, 300)
 		s.AwaitRemoteOnly("again") // the new topic is in a checkpoint before its first segment is committed
-		end := s.OffsetAt("again", testbed.LatestTiered) + 1
+		end := backedUpEnd(s, "again")
 		s.LoseDisks()
 		report := s.Restore(firn.RestoreOptions{})
 		for _, topic := range report.Topics {
@@ -220,7 +238,7 @@ func TestRestoreReportsAndSkipsCorruptCheckpoint(t *testing.T) {
 		s.ProduceTimed("events", 500, 500)
 		s.AwaitRemoteOnly("events")
 		s.AwaitCheckpoint()
-		end, cluster := s.OffsetAt("events", testbed.LatestTiered)+1, clusterIDOf(s)
+		end, cluster := backedUpEnd(s, "events"), clusterIDOf(s)
 		s.LoseDisks()
 		newest := testbed.Try(checkpoint.NewestKey(s.Ctx(), s.Disks.Bucket, cluster)).OrFail(t)
 		testbed.Must(t, s.Disks.Bucket.Put(s.Ctx(), newest, strings.NewReader("damage"), 6, objectstore.PutOptions{}))
@@ -251,7 +269,7 @@ func TestRestoreKeepsLongSealedHistory(t *testing.T) {
 		s.DeleteRecords("events", 200)
 		sent = append(sent, s.ProduceTimed("events", 2700, 100)...)
 		s.AwaitRemoteOnly("events")
-		end := s.OffsetAt("events", testbed.LatestTiered) + 1
+		end := backedUpEnd(s, "events")
 		s.LoseDisks()
 		partition := endOf(t, s.Restore(firn.RestoreOptions{}), "events")
 		if partition.Start != 200 || partition.End != end || partition.Segments < 128 {
@@ -281,7 +299,7 @@ func TestRestoreLetsProducersContinue(t *testing.T) {
 			}
 		}
 		s.AwaitRemoteOnly("events")
-		end := s.OffsetAt("events", testbed.LatestTiered) + 1
+		end := backedUpEnd(s, "events")
 		s.LoseDisks()
 		next := endOf(t, s.Restore(firn.RestoreOptions{}), "events").NextOffset
 		after := s.Client()

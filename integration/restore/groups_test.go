@@ -102,7 +102,7 @@ func TestRestoreKeepsOffsetsOfLostCoordinator(t *testing.T) {
 // Restore without the backup and transactions, groups: partitions end at different times. With --rewind-groups no input
 // is skipped.
 func TestRewindMovesGroupsToWhereAllPartitionsAreComplete(t *testing.T) {
-	testbed.InScenario(t, 113, testbed.SmallInternalTopics, func(s *testbed.Scenario) {
+	testbed.InScenario(t, 113, withoutBackup, func(s *testbed.Scenario) { // a restore point needs no rewind
 		s.CreateTopic("input", 1, testbed.Tiered(nil))
 		s.CreateTopic("output", 1, testbed.Tiered(map[string]string{"internal.segment.bytes": "10000000"}))
 		client := s.Client(kgo.ProducerBatchCompression(kgo.NoCompression()))
@@ -152,6 +152,7 @@ func TestRewindMovesGroupsToWhereAllPartitionsAreComplete(t *testing.T) {
 // The application's topics are in the bucket. Another topic loses an older record, which rewinds all groups.
 func TestRewindNamesGroupsWhoseChangelogIsAhead(t *testing.T) {
 	withOwner(t, func(c *testbed.Cluster) {
+		c.DisableBackup() // a restore point needs no rewind
 		client := c.Client()
 		c.CreateTopic("other", 1, map[string]string{"remote.storage.enable": "true", "firn.remote.roll.ms": "3600000"})
 		c.Produce(client, testbed.Numbered("other", 0, 0, 1, 10)...)
@@ -195,7 +196,7 @@ func TestRewindNamesGroupsWhoseChangelogIsAhead(t *testing.T) {
 
 // The job's output was idle for hours, and then got one record, which is lost. Another topic never had any.
 func TestRewindIgnoresIdleTimeOfPartitions(t *testing.T) {
-	testbed.InScenario(t, 106, testbed.SmallInternalTopics, func(s *testbed.Scenario) {
+	testbed.InScenario(t, 106, withoutBackup, func(s *testbed.Scenario) { // a restore point needs no rewind
 		for _, topic := range []string{"input", "output", "unused"} {
 			s.CreateTopic(topic, 1, testbed.Tiered(nil))
 		}
@@ -235,7 +236,7 @@ func withJob(s *testbed.Scenario) {
 func TestRewindGoesNoFurtherInLaterRestores(t *testing.T) {
 	for _, uploads := range []bool{false, true} {
 		t.Run(fmt.Sprint("other uploads: ", uploads), func(t *testing.T) {
-			testbed.InScenario(t, 108, testbed.SmallInternalTopics, func(s *testbed.Scenario) {
+			testbed.InScenario(t, 108, withoutBackup, func(s *testbed.Scenario) { // a restore point needs no rewind
 				withJob(s)
 				s.LoseDisks()
 				s.Restore(firn.RestoreOptions{RewindGroups: true})
@@ -260,7 +261,7 @@ func TestRewindGoesNoFurtherInLaterRestores(t *testing.T) {
 
 // The operator has forgotten to rewind the groups, and repeats the restore without naming a cluster.
 func TestRewindInRepeatedRestorePrecedesFirstLoss(t *testing.T) {
-	testbed.InScenario(t, 109, testbed.SmallInternalTopics, func(s *testbed.Scenario) {
+	testbed.InScenario(t, 109, withoutBackup, func(s *testbed.Scenario) { // a restore point needs no rewind
 		withJob(s)
 		s.ProduceTimed("output", 10, 5)
 		commitAt(s, "job", "input", 15)

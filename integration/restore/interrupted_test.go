@@ -85,7 +85,7 @@ func densely() func(string) bool {
 type lostCluster struct {
 	*testbed.Scenario
 	id   kafka.UUID
-	sent []*kgo.Record // as far as they are uploaded
+	sent []*kgo.Record
 }
 
 var lostGroups = []string{"a", "b", "c"}
@@ -99,7 +99,7 @@ func loseCluster(s *testbed.Scenario) *lostCluster {
 		commitAt(s, group, "events", 50)
 	}
 	s.AwaitCheckpoint()
-	lost := &lostCluster{s, clusterIDOf(s), sent[:s.OffsetAt("events", testbed.LatestTiered)+1]}
+	lost := &lostCluster{s, clusterIDOf(s), sent}
 	s.LoseDisks()
 	return lost
 }
@@ -288,7 +288,7 @@ func TestRestoreStartsAgainAfterInterruption(t *testing.T) {
 		s.AwaitRemoteOnly("events")
 		commitAt(s, "g", "events", 50)
 		s.AwaitCheckpoint()
-		end := s.OffsetAt("events", testbed.LatestTiered) + 1
+		end := backedUpEnd(s, "events")
 		s.LoseDisks()
 		bucket := s.Disks.Bucket
 		for step := 1; ; step++ {

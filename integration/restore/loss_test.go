@@ -50,7 +50,7 @@ func withUnuploadedRecords(s *testbed.Scenario) (end int64) {
 func TestRestoreGivesReaderWithStoredOffsetAllNewRecords(t *testing.T) {
 	for name, takeOver := range map[string]bool{"of the successor": false, "in its place": true} {
 		t.Run(name, func(t *testing.T) {
-			testbed.InScenario(t, 104, testbed.SmallInternalTopics, func(s *testbed.Scenario) {
+			testbed.InScenario(t, 104, withoutBackup, func(s *testbed.Scenario) { // the active segment is lost
 				end, first := withUnuploadedRecords(s), clusterIDOf(s)
 				options, stored, want := firn.RestoreOptions{}, int64(500), []firn.RestoreRange{{Start: end, End: 500}}
 				for range 2 {
@@ -81,7 +81,7 @@ func TestRestoreGivesReaderWithStoredOffsetAllNewRecords(t *testing.T) {
 
 // The earlier runs have written their checkpoints, but nobody may have seen their reports.
 func TestRestoreRepeatedOnNewDisksListsSameLoss(t *testing.T) {
-	testbed.InScenario(t, 107, testbed.SmallInternalTopics, func(s *testbed.Scenario) {
+	testbed.InScenario(t, 107, withoutBackup, func(s *testbed.Scenario) { // the active segment is lost
 		want := []firn.RestoreRange{{Start: withUnuploadedRecords(s), End: 500}}
 		var first firn.RestoredPartition
 		for round := range 3 {
@@ -103,7 +103,8 @@ func TestRestoreRepeatedOnNewDisksListsSameLoss(t *testing.T) {
 
 func TestRestoreReusesOffsetsOnRequest(t *testing.T) {
 	testbed.InScenario(t, 105, testbed.SmallInternalTopics, func(s *testbed.Scenario) {
-		end := withUnuploadedRecords(s)
+		withUnuploadedRecords(s)
+		end := backedUpEnd(s, "events")
 		s.LoseDisks()
 		report := s.Restore(firn.RestoreOptions{ReuseOffsets: true})
 		testbed.ExpectEqual(t, "the reason", report.OffsetsReused, "requested")
@@ -115,7 +116,7 @@ func TestRestoreReusesOffsetsOnRequest(t *testing.T) {
 func TestRestoreKeepsStaticRetentionOfLostCluster(t *testing.T) {
 	for name, existing := range map[string]bool{"as a default": false, "as a topic setting": true} {
 		t.Run(name, func(t *testing.T) {
-			oldRecords(t, nil, func(s *testbed.Scenario, lost kafka.UUID, end int64) {
+			oldRecords(t, nil, func(s *testbed.Scenario, lost kafka.UUID, _ int64) {
 				options := firn.RestoreOptions{Cluster: lost}
 				if s.Settings = testbed.SmallInternalTopics; existing {
 					startBeside(s, lost)
@@ -127,7 +128,7 @@ func TestRestoreKeepsStaticRetentionOfLostCluster(t *testing.T) {
 					t.Errorf("%+v", limits)
 				}
 				s.Sleep(time.Minute)
-				testbed.ExpectEqual(t, "records", int64(len(s.Read("events", 0, 0))), end)
+				testbed.ExpectEqual(t, "records", len(s.Read("events", 0, 0)), 500)
 			})
 		})
 	}
@@ -183,6 +184,7 @@ func TestRestoreTwiceKeepsStaticSettingsThatProtectHistory(t *testing.T) {
 // value.
 func TestRestoreHidesAbortedRecordsWithLostMarker(t *testing.T) {
 	testbed.WithFastTier(t, map[string]string{"internal.segment.bytes": "1000"}, func(c *testbed.Cluster) {
+		c.DisableBackup() // it would have the marker
 		c.Produce(c.Client(), testbed.Keyed("k=old"))
 		producer := c.Client(kgo.TransactionalID("p"))
 		c.OpenInT(producer, "k=aborted")

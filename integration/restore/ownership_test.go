@@ -240,6 +240,7 @@ func TestOwnershipLossAllowsStartButNoBucketWrites(t *testing.T) {
 	withOwner(t, func(c *testbed.Cluster) {
 		old := c.ClusterID()
 		takeOverNode4(c)
+		c.Stop(5) // it would delete the backup of its predecessor
 		c.Voters = []int{4}
 		c.Sleep(time.Minute)
 		unchanged := expectUnchanged(c)

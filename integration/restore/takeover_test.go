@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -74,7 +73,7 @@ func TestRestoreReplacesOneThatNeverStarted(t *testing.T) {
 		s.ProduceTimed("events", 0, 300)
 		s.AwaitRemoteOnly("events")
 		s.AwaitCheckpoint()
-		end, lost := s.OffsetAt("events", testbed.LatestTiered)+1, clusterIDOf(s)
+		end, lost := backedUpEnd(s, "events"), clusterIDOf(s)
 		s.LoseDisks()
 		stillborn := testbed.Try(newRival(s, 1, s.Disks.Bucket).TryRestore(firn.RestoreOptions{}, s.Disks.Bucket)).OrFail(t)
 		_, err := s.TryRestore(firn.RestoreOptions{Cluster: lost}, s.Disks.Bucket)
@@ -115,10 +114,9 @@ func TestRestoreOfRestoredCluster(t *testing.T) {
 			sent = append(sent, s.ProduceTimed("events", len(sent), 500)...)
 			s.AwaitRemoteOnly("events")
 			s.AwaitCheckpoint()
-			end = s.OffsetAt("events", testbed.LatestTiered) + 1
+			end = backedUpEnd(s, "events")
 			s.LoseDisks()
 			s.Restore(firn.RestoreOptions{})
-			sent = slices.DeleteFunc(sent, func(record *kgo.Record) bool { return record.Offset >= end })
 			testbed.ExpectEqual(t, "the end", s.EndOf("events", 0), expectFrom(s, 0, sent))
 		}
 		s.DeleteRecords("events", end) // of all three clusters
@@ -161,7 +159,7 @@ func TestRestoreTakeOverIsRejectedIfSuccessorHasUploaded(t *testing.T) {
 		third := loseAndRestoreNode(s, firn.RestoreOptions{})
 		s.ProduceTimed("events", 300, 300)
 		s.AwaitRemoteOnly("events")
-		end := s.OffsetAt("events", testbed.LatestTiered) + 1
+		end := backedUpEnd(s, "events")
 		s.LoseDisks()
 		advice := "`firn restore --cluster " + third.Hex() + "`"
 		rejectsRestore(s, firn.RestoreOptions{Cluster: second, TakeOver: third}, advice)
@@ -218,9 +216,9 @@ func TestRestoreAddsRemainingTopicsOfAncestor(t *testing.T) {
 func TestRestoreWithCorruptSegmentsNeedsConsent(t *testing.T) {
 	testbed.InScenario(t, 95, append([]string{"firn.tier.checkpoint.interval.ms=3600000"}, testbed.SmallInternalTopics...), func(s *testbed.Scenario) {
 		s.CreateTopic("events", 1, testbed.Tiered(nil))
-		s.ProduceTimed("events", 0, 300)
+		sent := s.ProduceTimed("events", 0, 300)
 		s.AwaitRemoteOnly("events")
-		end, lost := s.OffsetAt("events", testbed.LatestTiered)+1, clusterIDOf(s)
+		end, lost := backedUpEnd(s, "events"), clusterIDOf(s)
 		s.LoseDisks()
 		last := ""
 		for _, key := range s.Objects() {
@@ -234,9 +232,10 @@ func TestRestoreWithCorruptSegmentsNeedsConsent(t *testing.T) {
 		if err != nil || len(endOf(t, dry, "events").Damaged) != 1 {
 			t.Fatalf("the dry run reports %+v, %v", dry, err)
 		}
-		if got := endOf(t, s.Restore(firn.RestoreOptions{AllowDamaged: true}), "events"); got.End >= end {
-			t.Errorf("restored is %+v, although the segment that ends at %d is corrupt", got, end)
+		if got := endOf(t, s.Restore(firn.RestoreOptions{AllowDamaged: true}), "events"); got.End != end {
+			t.Errorf("restored is %+v, although the backup still has all %d records", got, end)
 		}
+		testbed.ExpectSame(t, s.Read("events", 0, 0), sent)
 	})
 }
 

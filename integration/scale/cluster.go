@@ -54,7 +54,7 @@ func RunWith(t *testing.T, nodes int, settings []string, overrides thresholds.Ov
 }
 
 func nodeSettings(id, nodes int) []string {
-	settings := []string{"firn.object.store=s3://source", "firn.backup.interval.ms=0"} // the tests count requests
+	settings := []string{"firn.object.store=s3://source", testbed.NoBackup} // the tests count all requests and bytes
 	if nodes == 1 {
 		return settings
 	}

@@ -125,3 +125,10 @@ func (b archivedPrefix) Get(ctx context.Context, key string, at int64, dst []byt
 	}
 	return b.Bucket.Get(ctx, key, at, dst)
 }
+
+// DisableBackup applies NoBackup to a running cluster.
+func (c *Cluster) DisableBackup() {
+	c.Helper()
+	name, value, _ := strings.Cut(NoBackup, "=")
+	c.SetForAll(name, value)
+}

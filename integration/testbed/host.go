@@ -47,20 +47,9 @@ func (w *World) NewHost(name string, bucket objectstore.Bucket, settings ...stri
 	return h
 }
 
-// defaultSettings returns the settings of a host that is not in a Cluster. They enable the backup if the host has an
-// object store and attaches none.
+// defaultSettings returns the settings of a host that is not in a Cluster.
 func (h *Host) defaultSettings() []string {
 	settings := []string{"offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1"}
-	has := func(name string) bool {
-		return slices.ContainsFunc(h.Settings, func(s string) bool { return strings.HasPrefix(s, name+"=") })
-	}
-	switch {
-	case !has("firn.object.store") || h.DefaultBackup:
-	case has("firn.attach"):
-		settings = append(settings, "firn.backup.interval.ms=0")
-	default:
-		settings = append(settings, "firn.backup.interval.ms=5000")
-	}
 	if h.DefaultTimers {
 		return settings
 	}

@@ -67,9 +67,6 @@ func (c *Cluster) settingsOf(m *Member) []string {
 		"log.retention.check.interval.ms=1000", "remote.log.manager.task.interval.ms=1000",
 		"offsets.topic.num.partitions=2", "transaction.state.log.num.partitions=2",
 	}
-	if !c.DefaultBackup { // the scenarios of the backup enable it
-		settings = append(settings, "firn.backup.interval.ms=0")
-	}
 	if slices.Contains(c.Voters, m.NodeID) {
 		settings = append(settings, "process.roles=broker,controller",
 			fmt.Sprintf("listeners=PLAINTEXT://%s:9092,CONTROLLER://%[1]s:9093", m.Name))

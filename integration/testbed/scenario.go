@@ -34,6 +34,10 @@ const (
 // BriefUndo is a setting for tests that wait for the deletion of old records, which otherwise stay for three days.
 const BriefUndo = "firn.tier.undo.ms=1800000"
 
+// NoBackup is a setting for tests whose subject is a cluster without the continuous backup, or that count requests or
+// objects and cannot tell those of the backup apart. Each use has a comment with the reason.
+const NoBackup = "firn.backup.interval.ms=0"
+
 // SmallInternalTopics are settings that make restores quicker, because each restore recreates these topics.
 var SmallInternalTopics = []string{"offsets.topic.num.partitions=2", "transaction.state.log.num.partitions=2"}
 
@@ -95,7 +99,9 @@ func (s *Scenario) Config() firn.Config {
 	settings := append([]string{
 		"listeners=PLAINTEXT://" + BrokerAddress, "firn.http.listener=" + HTTPAddress, "firn.data.dir=" + machine.DataDir,
 		"log.retention.check.interval.ms=1000", "remote.log.manager.task.interval.ms=1000",
-		"firn.log.dirs.reserve.bytes=65536", "firn.http.write=true", "firn.backup.interval.ms=0",
+		"firn.log.dirs.reserve.bytes=65536", "firn.http.write=true",
+		"firn.object.store=" + SharedStore,  // which enables the backup
+		"firn.remote.storage.default=false", // each test says which of its topics are tiered
 	}, s.Settings...)
 	return Try(firn.LoadConfig(firn.Sources{Set: settings})).OrFail(s.T)
 }
@@ -239,13 +245,14 @@ func (s *Scenario) LogFolders() []string {
 	})
 }
 
-// Objects returns the keys of the objects that belong, or belonged, to topics.
+// Objects returns the keys of the objects that belong, or belonged, to topics. Those of the backup are the cluster's.
 func (s *Scenario) Objects() []string {
 	s.Helper()
 	var keys []string
 	s.Must(s.Disks.Bucket.List(s.Ctx(), "", "", func(info objectstore.ObjectInfo) error {
 		if !strings.Contains(info.Key, "/meta/") && !strings.Contains(info.Key, "/owner/") &&
-			!strings.HasSuffix(info.Key, "/claim") {
+			!strings.Contains(info.Key, "/backup/") && !strings.HasSuffix(info.Key, "/claim") &&
+			!strings.HasSuffix(info.Key, MarkerObject) {
 			keys = append(keys, info.Key)
 		}
 		return nil

@@ -39,7 +39,8 @@ func (c *Cluster) TierOfT() *image.TierState {
 func (c *Cluster) AwaitUploadOfT() {
 	c.Helper()
 	end := c.EndOf("t", 0)
-	c.Within(time.Minute, "the records are uploaded", func() bool { return c.TierOfT().End == end })
+	// An upload waits up to a minute for a restore point.
+	c.Within(2*time.Minute, "the records are uploaded", func() bool { return c.TierOfT().End == end })
 }
 
 // DeleteBelow deletes the records of t-0 below an offset.

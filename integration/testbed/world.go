@@ -26,7 +26,6 @@ type World struct {
 	Logs    io.Writer // gets the logs of nodes that start later
 	// DefaultTimers leaves the intervals of background work at their defaults, unless a host sets them.
 	DefaultTimers bool
-	DefaultBackup bool // hosts do not set firn.backup.interval.ms
 
 	latency  time.Duration // between two hosts
 	patience time.Duration // of Ctx

@@ -9,12 +9,20 @@ import (
 	"testing"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
-
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/integration/testbed"
 	"github.com/firnlog/firn/tiering/objectstore/objectstoretest"
 )
+
+// electOutdated elects the only running replica of topic t through unclean.leader.election.enable. Unlike an
+// operator's election, that needs no bucket and reuses offsets, so logs can diverge from the bucket.
+func electOutdated(c *testbed.Cluster, broker int) {
+	c.Helper()
+	c.Configure(4, "t", "unclean.leader.election.enable=true")
+	c.AwaitISR("t", int32(broker))
+	c.Configure(4, "t", "unclean.leader.election.enable=false")
+	c.Sleep(20 * time.Second)
+}
 
 // electDiverged elects broker 1, which has other records than the bucket from offset 20, and no leader from which it
 // could learn that. before runs while broker 2 still leads, and after runs before the records are compared.
@@ -25,8 +33,7 @@ func electDiverged(t *testing.T, before, after func(c *testbed.Cluster)) {
 		elect := func(broker int) {
 			c.Begin(broker)
 			c.Sleep(10 * time.Minute)
-			c.Must(c.Elect(kadm.ElectLiveReplica, "t"))
-			c.Sleep(20 * time.Second)
+			electOutdated(c, broker)
 		}
 		sent := c.ProduceBatches("t", 0, 0, 20)
 		c.Sleep(time.Minute)
@@ -91,8 +98,7 @@ func TestDivergedLogIsRequiredForShortLeaderToReportLoss(t *testing.T) {
 				c.CreateOn([]int{1, 2}, "t", testbed.Tiered(map[string]string{"min.insync.replicas": "1"}))
 				elect := func(broker int) {
 					c.Begin(broker)
-					c.Must(c.Elect(kadm.ElectLiveReplica, "t"))
-					c.Sleep(20 * time.Second)
+					electOutdated(c, broker)
 				}
 				sent := c.ProduceBatches("t", 0, 0, 20)
 				c.Sleep(time.Minute)

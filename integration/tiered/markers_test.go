@@ -24,7 +24,8 @@ import (
 	"github.com/firnlog/firn/tiering/objectstore/objectstoretest"
 )
 
-var lostMarkerSettings = []string{"firn.tier.checkpoint.interval.ms=2000", "log.cleaner.backoff.ms=1000"}
+// The subject is markers that the bucket lacks, and the backup would have them.
+var lostMarkerSettings = []string{testbed.NoBackup, "firn.tier.checkpoint.interval.ms=2000", "log.cleaner.backoff.ms=1000"}
 
 // uploadWithoutMarkers creates topic t, whose uploaded records end inside two transactions. The first one is committed,
 // and follows an aborted one of its producer. The second one is aborted, and its producer is returned.
@@ -194,7 +195,7 @@ func TestLostMarkerIsNotDecidedDuringBucketOutage(t *testing.T) {
 
 // Node 3 copies the log after the compaction of an aborted record, and is elected without the marker.
 func TestLostMarkerUnknownToLeaderEndsTransactionOnFollower(t *testing.T) {
-	testbed.BesideController(t, lostMarkerSettings, func(c *testbed.Cluster) {
+	testbed.BesideController(t, []string{"log.cleaner.backoff.ms=1000"}, func(c *testbed.Cluster) {
 		c.CreateOn([]int{1, 2, 3}, "t", map[string]string{
 			"remote.storage.enable": "false", "segment.ms": "1000", "min.insync.replicas": "1",
 		})

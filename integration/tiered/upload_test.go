@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -161,7 +162,8 @@ func TestUploadSurvivesCrashAtEachBucketCall(t *testing.T) {
 			testbed.InScenario(t, uint64(number), nil, func(s *testbed.Scenario) {
 				var countdown atomic.Int64
 				s.OnBucket = func(call objectstoretest.Call) {
-					if call.Operation != objectstore.OpGet && countdown.Add(-1) == 0 {
+					ofBackup := strings.Contains(call.Key, "/backup/") // they come first, and would use up the count
+					if call.Operation != objectstore.OpGet && !ofBackup && countdown.Add(-1) == 0 {
 						s.PowerOff(testbed.LoseAnything)
 					}
 				}

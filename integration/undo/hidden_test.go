@@ -133,7 +133,7 @@ func TestHiddenRecordsAreRemovedWhenTheyAreDueAndNotBefore(t *testing.T) {
 		}
 		c.Within(testbed.HiddenFor+20*time.Second, "two objects are deleted", func() bool { return len(c.Segments()) == 1 })
 		testbed.Must(t, c.DeleteBelow(300))
-		c.Sleep(time.Second)
+		c.Sleep(6 * time.Second) // the removal waits for a restore point
 		if start := c.TierOfT().Start; start != 300 {
 			t.Errorf("without undo the log starts at %d", start)
 		}
@@ -156,7 +156,8 @@ func TestHealthNamesUndoDropWhileHiddenRecordsCannotBeUploaded(t *testing.T) {
 			t.Fatal("the only copies of hidden records were deleted")
 		}
 		testbed.Try(c.Inspect(4).Hidden().Drop(c.Ctx(), c.TopicT())).OrFail(t)
-		c.Within(5*time.Second, "the disks are free", func() bool { return c.LocalBytesOfT(1)+c.LocalBytesOfT(2) == 0 })
+		// The removal waits until the last restore point is a minute old, which is still before the due time.
+		c.Within(time.Minute, "the disks are free", func() bool { return c.LocalBytesOfT(1)+c.LocalBytesOfT(2) == 0 })
 	})
 }
 

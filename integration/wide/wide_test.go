@@ -110,7 +110,7 @@ func (w *world) await(what string, holds func() bool) {
 }
 
 func (w *world) newSource(name string, settings ...string) *testbed.Host {
-	h := w.NewHost(name, w.bucket, append(settings, "firn.object.store="+sourceURL, "firn.backup.interval.ms=0")...)
+	h := w.NewHost(name, w.bucket, append(settings, "firn.object.store="+sourceURL)...)
 	h.Equip = func(d *firn.Dependencies) { d.Bucket = machine.AsOpened(h.Bucket) }
 	return h
 }
