@@ -231,6 +231,10 @@ func apiOptions(b *base.Base, p *partitions) api.Options {
 		VerifyTransactions:       func() bool { return b.Live().VerifyTransactions },
 		WithFlow:                 objectstore.WithFlow,
 		BehindSource:             newLatestGate(b, p).Behind,
+		RetainedFrom: func(ctx context.Context, tp kafka.TopicPartition, sinceMs int64) (int64, error) {
+			now := b.Now().UnixMilli()
+			return p.upkeep.RetainedFrom(ctx, tp, max(now-sinceMs, 0), -1, now)
+		},
 	}
 }
 

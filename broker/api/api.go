@@ -118,6 +118,9 @@ type Options struct {
 	// WithFlow returns a context whose object store requests get their own fair share of the store's capacity. It may
 	// be nil.
 	WithFlow func(ctx context.Context, key any) context.Context
+	// RetainedFrom returns the log start offset that retention would set if it kept the records from a time on. It may be
+	// nil.
+	RetainedFrom func(ctx context.Context, tp kafka.TopicPartition, sinceMs int64) (int64, error)
 	// BehindSource reports which of the given linked partitions have not caught up with their source, in which case the
 	// client must retry its request for the latest offset. compacted maps each partition to whether its topic is
 	// compacted. The call may block.

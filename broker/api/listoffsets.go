@@ -212,6 +212,7 @@ func (h *Handlers) listOne(ctx context.Context, request *kmsg.ListOffsetsRequest
 		return
 	}
 	result.Offset, result.Timestamp, result.LeaderEpoch = found.Offset, found.Timestamp, int32(found.Epoch)
+	h.addRetainedFrom(ctx, lookUp)
 	if query, wanted := brokerinfo.SkipsAsked(asked); wanted && found.Offset >= 0 {
 		skips, err := p.Skips(ctx, found.Offset, query)
 		if err != nil {
@@ -239,6 +240,16 @@ func (h *Handlers) listOne(ctx context.Context, request *kmsg.ListOffsetsRequest
 			return
 		}
 		brokerinfo.AddKeptStart(result, start)
+	}
+}
+
+// addRetainedFrom tells a command that asks what retention counts where retention would stop, if that is known.
+func (h *Handlers) addRetainedFrom(ctx context.Context, l offsetLookUp) {
+	if h.options.RetainedFrom == nil || l.asked.Timestamp < 0 || !brokerinfo.MarkersAsked(l.asked) {
+		return
+	}
+	if start, err := h.options.RetainedFrom(ctx, l.partition.TopicPartition(), l.asked.Timestamp); err == nil {
+		brokerinfo.AddRetainedFrom(l.response, start)
 	}
 }
 

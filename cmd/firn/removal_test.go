@@ -115,6 +115,12 @@ func TestRemovalIsNotPromisedWhereMarkersKeepRecords(t *testing.T) {
 	}
 	r.evict()
 	r.expectWarning(t, "topic alter imported -c retention.ms=1d --dry-run", "retention would remove about 9 of 10")
+	r.ok(t, "", "topic create mixed -c retention.ms=-1")
+	now := time.Now()
+	r.ok(t, fmt.Sprintf(`{"value":"a","timestamp":%d}`+"\n"+`{"value":"b","timestamp":%d}`,
+		now.Add(-48*time.Hour).UnixMilli(), now.UnixMilli()), "produce mixed -f json")
+	r.expectWarning(t, "topic alter mixed -c retention.ms=1d --dry-run", "about 1 of 2", "only 0 at its next check",
+		"firn topic trim mixed")
 	r.expectWarning(t, "topic alter disk -c retention.ms=1d -c retention.bytes=0 --dry-run", "would remove about 10 of 10")
 	for _, topic := range []string{"disk", "t"} {
 		line := "topic alter " + topic + " -c retention.ms=1d --dry-run"

@@ -1,6 +1,12 @@
 package brokerinfo
 
-import "github.com/twmb/franz-go/pkg/kmsg"
+import (
+	"encoding/binary"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/firnlog/firn/internal/kafka"
+)
 
 const markersTag = 10_004
 
@@ -14,4 +20,18 @@ func AskMarkers(partition *kmsg.ListOffsetsRequestTopicPartition) {
 func MarkersAsked(partition *kmsg.ListOffsetsRequestTopicPartition) (asked bool) {
 	partition.UnknownTags.Each(func(number uint32, _ []byte) { asked = asked || number == markersTag })
 	return asked
+}
+
+// AddRetainedFrom adds to the response of such a request the log start offset that retention would set if it kept the
+// records from the request's timestamp on.
+func AddRetainedFrom(partition *kmsg.ListOffsetsResponseTopicPartition, offset int64) {
+	partition.UnknownTags.Set(markersTag, binary.BigEndian.AppendUint64(nil, uint64(offset)))
+}
+
+// RetainedFromIn returns the offset that AddRetainedFrom put into a response, if it has one.
+func RetainedFromIn(partition *kmsg.ListOffsetsResponseTopicPartition) (offset int64, known bool) {
+	if value := kafka.Tagged(&partition.UnknownTags, markersTag); len(value) >= 8 {
+		return int64(binary.BigEndian.Uint64(value)), true
+	}
+	return 0, false
 }

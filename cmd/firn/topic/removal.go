@@ -73,8 +73,8 @@ func (c Change) Warnings(client *cli.Session, server *cli.HTTPFlag, names []stri
 	for limit, names := range lowered {
 		for name, count := range countRemoved(client, server, limit, names) {
 			switch {
-			case count.marked > 0 && count.err == nil:
-				warnings[name] = []string{count.text(limit, c.DryRun), advice[name], trimAdvice(name, limit)}
+			case count.marked+count.later > 0 && count.err == nil:
+				warnings[name] = []string{count.text(limit, c.DryRun), advice[name], count.trimAdvice(name, limit)}
 			case count.removed > 0 || count.atLeast || count.err != nil:
 				warnings[name] = []string{count.text(limit, c.DryRun), advice[name]}
 			}

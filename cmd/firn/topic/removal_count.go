@@ -15,10 +15,10 @@ import (
 	"github.com/firnlog/firn/internal/records"
 )
 
-// removalCount is an estimate of how many of a topic's records exceed given retention limits. It counts offsets, and
-// ignores that retention deletes only whole segments.
+// removalCount is an estimate of how many of a topic's records exceed given retention limits. It counts offsets.
 type removalCount struct {
 	removed, total int64
+	later          int64 // the part of removed that shares a segment with newer records, and so stays for now
 	marked         int64 // further expired offsets, which newer transaction markers keep
 	atLeast        bool  // removed is a lower bound, because some partition could not be read far enough
 	err            error // why some partitions are not counted
@@ -51,6 +51,9 @@ func (r removalCount) text(limit limits, dryRun bool) string {
 	if r.atLeast {
 		about = "at least"
 	}
+	if r.later > 0 {
+		which += fmt.Sprintf(", but only %d at its next check", r.removed-r.later)
+	}
 	return fmt.Sprintf("retention %s remove %s %d of %s, those %s", verb, about, r.removed,
 		human.Count(int(r.total), "record"), which)
 }
@@ -79,18 +82,19 @@ func countRemoved(client *cli.Session, server *cli.HTTPFlag, limit limits, names
 				first, unread := firstKept(client, topics[name], partition, bounds, keeps)
 				removed, count.atLeast = max(removed, first-bounds.LogStart), count.atLeast || unread != nil
 			}
-			expired := removed
+			expired, now := removed, removed
 			if kept.From.Kind == records.AtTimestamp && err == nil && expired > 0 {
-				var marker int64
-				marker, err = firstKeptMarker(client, topics[name], partition, kept.From.Value, bounds.LogStart+expired)
-				removed = max(marker-bounds.LogStart, 0)
+				var marker, start int64
+				marker, start, err = firstKeptMarker(client, topics[name], partition, kept.From.Value, bounds.LogStart+expired)
+				removed, now = max(marker-bounds.LogStart, 0), max(start-bounds.LogStart, 0)
 			}
 			if size, known := sizes[partitionKey{name, partition}]; size > limit.bytes {
-				removed = max(removed, total-int64(float64(total)*float64(limit.bytes)/float64(size)))
+				beyond := total - int64(float64(total)*float64(limit.bytes)/float64(size))
+				removed, now = max(removed, beyond), max(now, beyond)
 			} else if !known && limit.bytes != unlimited && total > 0 {
 				err = cmp.Or(err, fmt.Errorf("the size of partition %d is not available", partition))
 			}
-			count.marked += max(expired-removed, 0)
+			count.marked, count.later = count.marked+max(expired-removed, 0), count.later+max(removed-now, 0)
 			count.removed, count.total, count.err = count.removed+removed, count.total+total, cmp.Or(count.err, err)
 		}
 		counts[name] = count

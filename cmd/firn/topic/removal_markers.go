@@ -19,8 +19,9 @@ const markerGrace = time.Minute
 
 // firstKeptMarker returns the offset of the first transaction marker that is too new for a retention that keeps the
 // timestamps from sinceMs on, or below if there is none before that offset. The records before below must have expired.
+// retained is where that retention would stop at the start of a segment, or marker if the broker does not say.
 func firstKeptMarker(client *cli.Session, topic kadm.TopicDetail, partition int32, sinceMs, below int64,
-) (int64, error) {
+) (marker, retained int64, err error) {
 	asked := kmsg.NewListOffsetsRequestTopicPartition()
 	asked.Partition, asked.Timestamp = partition, sinceMs+markerGrace.Milliseconds()
 	brokerinfo.AskMarkers(&asked)
@@ -31,21 +32,29 @@ func firstKeptMarker(client *cli.Session, topic kadm.TopicDetail, partition int3
 	// kgo drops tagged fields when it routes the request.
 	response, err := request.RequestWith(client.Ctx, client.Broker(int(topic.Partitions[partition].Leader)))
 	if err != nil || len(response.Topics) != 1 || len(response.Topics[0].Partitions) != 1 {
-		return below, cmp.Or(err, cli.ErrIncompleteResponse)
+		return below, below, cmp.Or(err, cli.ErrIncompleteResponse)
 	}
 	found := &response.Topics[0].Partitions[0]
-	if found.Offset < 0 || isFuture(found.Timestamp) {
-		return below, kerr.ErrorForCode(found.ErrorCode)
+	if marker = below; found.Offset >= 0 && !isFuture(found.Timestamp) {
+		marker = min(found.Offset, below)
 	}
-	return min(found.Offset, below), nil
+	retained, known := brokerinfo.RetainedFromIn(found)
+	if !known {
+		retained = marker
+	}
+	return marker, retained, kerr.ErrorForCode(found.ErrorCode)
 }
 
 // isFuture reports whether a timestamp is further ahead than a clock should be.
 func isFuture(ms int64) bool { return ms > time.Now().Add(time.Minute).UnixMilli() }
 
-// trimAdvice says how to remove the expired records that transaction markers keep.
-func trimAdvice(topic string, limit limits) string {
+// trimAdvice says why retention keeps expired records, and how to remove them.
+func (r removalCount) trimAdvice(topic string, limit limits) string {
+	cause := "retention keeps the records in and after the segment of such a marker until the marker is that old too"
+	if r.marked == 0 {
+		cause = fmt.Sprintf("retention deletes whole segments, so %d of those stay until newer records have expired too",
+			r.later)
+	}
 	before := time.UnixMilli(time.Now().UnixMilli() - limit.ms).UTC().Format(time.RFC3339)
-	return fmt.Sprintf("retention keeps the records in and after the segment of such a marker until the marker is "+
-		"that old too; to remove them now, run `firn topic trim %s --before @%s`", topic, before)
+	return fmt.Sprintf("%s; to remove them now, run `firn topic trim %s --before @%s`", cause, topic, before)
 }

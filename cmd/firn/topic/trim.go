@@ -125,7 +125,8 @@ func (t *trimmed) plan(client *cli.Session, partitions []int32, kept records.Off
 			keeps := func(ms int64) bool { return ms >= kept.From.Value }
 			// Records without a timestamp may lie between a newer marker and the first record that the lookup finds.
 			since := max(kept.From.Value, 0) - markerGrace.Milliseconds()
-			if bounds.FromTime, err = firstKeptMarker(client, topics[t.Topic], p.Partition, since, bounds.FromTime); err != nil {
+			bounds.FromTime, _, err = firstKeptMarker(client, topics[t.Topic], p.Partition, since, bounds.FromTime)
+			if err != nil {
 				return fmt.Errorf("find the offset of that time in partition %d: %w", p.Partition, err)
 			}
 			if one.To, err = firstKept(client, topics[t.Topic], p.Partition, bounds, keeps); err != nil {
