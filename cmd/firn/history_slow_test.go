@@ -55,6 +55,29 @@ func TestHistoryInTransactionsSeeksAndExpiresLikePlainRecords(t *testing.T) {
 	r.compareAfterTrim(r.records[1+r.random.IntN(len(r.records)/2)])
 }
 
+func TestHistoryInTimeOrderExpiresNearItsTime(t *testing.T) {
+	t.Parallel()
+	r := newWindowRig(t, "", "firn.tier.roll.ms=1000")
+	var rows strings.Builder
+	for day := range int64(360) {
+		fmt.Fprintf(&rows, `{"time":%d}`+"\n", time.Now().UnixMilli()-(360-day)*historyDayMs+hourMs)
+	}
+	r.ok(t, rows.String(), "import imported - --input-format jsonl --create -p 1 --time time")
+	r.ok(t, "", "replay imported --to replayed --create")
+	for _, topic := range []string{"imported", "replayed"} {
+		r.ok(t, "", "topic alter "+topic+" -c retention.ms=90d")
+		var start int64
+		r.await("the expiry of "+topic, func() bool {
+			starts, err := r.admin.ListStartOffsets(t.Context(), topic)
+			start = starts[topic][0].Offset
+			return err == nil && start >= 258
+		})
+		if start > 275 { // 270 days, and the markers among them
+			t.Errorf("%s starts at offset %d", topic, start)
+		}
+	}
+}
+
 // Only the markers of imports and replays take the time of their records.
 func TestHistorySeeksLikePlainRecordsDespiteMarkersWithTheBrokersTime(t *testing.T) {
 	t.Parallel()

@@ -143,6 +143,18 @@ func TestWhatKeepsNeighboursApart(t *testing.T) {
 	}
 }
 
+func TestImportedHistoryIsMergedByTheWeek(t *testing.T) {
+	var m model
+	for i := range 52 * 7 * 24 {
+		m.upload(10)
+		m.objects[i].FirstAppendedAt, m.objects[i].LastAppendedAt = tenYears*hour, tenYears*hour
+	}
+	m.merge(forEver)
+	if len(m.objects) != 52 {
+		t.Errorf("a year has become %d objects", len(m.objects))
+	}
+}
+
 func TestLimitsFollowTheTopic(t *testing.T) {
 	const week = 168 * hour
 	for _, c := range []struct {

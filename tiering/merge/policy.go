@@ -20,6 +20,10 @@ const (
 	// maxRun is the maximum number of objects in one merge. It limits the size of the metadata command, which lists each
 	// object.
 	maxRun = 1024
+	// A merged object of history, which was appended more than a day after its time, spans at most a week. Such topics are
+	// often loaded with unlimited retention, and get their retention.ms afterwards.
+	dayMs         = 24 * 60 * 60 * 1000
+	historySpanMs = 7 * dayMs
 )
 
 // limits bounds the size and time span of a merged object. The zero value disables merging.
@@ -104,10 +108,17 @@ func earliest(times ...int64) int64 {
 // neighbors.
 func (l limits) admits(g group) bool {
 	first, last := g.objects[0], g.objects[len(g.objects)-1]
+	if isHistory(first) || isHistory(last) {
+		l.spanMs = min(l.spanMs, historySpanMs)
+	}
 	return g.bytes <= l.bytes && len(g.objects) <= maxRun &&
 		last.EndOffset-first.BaseOffset <= math.MaxInt32 && // index entries have 32-bit relative offsets
 		(first.MaxTimestamp < 0) == (last.MaxTimestamp < 0) && (first.LastAppendedAt < 0) == (last.LastAppendedAt < 0) &&
 		earliest(g.maxTimestamp, g.lastAppendedAt)-g.oldest <= l.spanMs
+}
+
+func isHistory(s command.Summary) bool {
+	return s.MaxTimestamp >= 0 && s.MaxTimestamp < s.FirstAppendedAt-dayMs
 }
 
 // ripe returns the objects to merge from a group that can still grow, or nil. It picks the earliest sequence of at

@@ -57,12 +57,12 @@ func TestDryRunDoesNotFenceARunningImport(t *testing.T) {
 }
 
 func TestExpiryNotesNameWhatKeepsOldRecords(t *testing.T) {
-	const markers, segments = "markers delay retention", "another 7 days (segment.ms)"
+	const markers, segments = "markers delay retention", "another 30 days (segment.ms)"
 	for e, want := range map[expiry][2]bool{
 		{deletes: true}: {}, {deletes: true, finite: true}: {false, true},
 		{deletes: true, lateMarkers: true}: {true, true}, {finite: true, lateMarkers: true}: {},
 	} {
-		e.segmentMs = 7 * dayMs
+		e.segmentMs = 30 * dayMs
 		said := strings.Join(e.notes(false), "\n")
 		if got := [2]bool{strings.Contains(said, markers), strings.Contains(said, segments)}; got != want {
 			t.Errorf("%+v: %s", e, said)
@@ -70,7 +70,7 @@ func TestExpiryNotesNameWhatKeepsOldRecords(t *testing.T) {
 	}
 	s := newSite(t)
 	save(t, "a", `{"at":"2013-01-01"}`)
-	if _, said, status := s.try("import t a --create --time at"); status != 0 ||
+	if _, said, status := s.try("import t a --create --time at -c segment.ms=365d"); status != 0 ||
 		strings.Contains(said, markers) || !strings.Contains(said, "another 365 days") {
 		t.Error(said)
 	}

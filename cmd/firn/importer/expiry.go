@@ -4,7 +4,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
@@ -30,8 +29,8 @@ func expiryOf(client *cli.Session, settings []kadm.Config, rules records.TopicRu
 	}
 }
 
-// notes explains the delays to a user who writes old records. It mentions segment.ms where that matters already, or
-// where the command has just chosen it.
+// notes explains the delays to a user who writes old records. It mentions segment.ms if that is above the
+// default of a week, and matters already or was just chosen.
 func (e expiry) notes(created bool) (notes []string) {
 	if !e.deletes {
 		return nil
@@ -40,13 +39,9 @@ func (e expiry) notes(created bool) (notes []string) {
 		notes = append(notes, "transaction markers delay retention: on Apache Kafka, they carry today's time, so "+
 			"retention.ms counts from now for these records; `firn topic trim` deletes them sooner")
 	}
-	if e.segmentMs > 0 && (e.finite || e.lateMarkers || created) {
-		span := (time.Duration(min(e.segmentMs, dayMs)) * time.Millisecond).String()
-		if e.segmentMs >= dayMs {
-			span = human.Count(int((e.segmentMs-1)/dayMs+1), "day")
-		}
-		notes = append(notes, "retention deletes whole segments, so expired records can stay for another "+span+
-			" (segment.ms)")
+	if e.segmentMs > 7*dayMs && (e.finite || e.lateMarkers || created) {
+		notes = append(notes, "retention deletes whole segments, so expired records can stay for another "+
+			human.Count(int((e.segmentMs-1)/dayMs+1), "day")+" (segment.ms)")
 	}
 	return notes
 }

@@ -128,7 +128,7 @@ func TestLayoutDumpRestoresRecords(t *testing.T) {
 	}
 	original := dump("t")
 	save(t, "t.json", original)
-	s.firn("import copy t.json --create", 0, "layout dump", "imported 20002 records", "segment.ms")
+	s.firn("import copy t.json --create", 0, "layout dump", "imported 20002 records")
 	if got := strings.ReplaceAll(dump("copy"), `"topic":"copy"`, `"topic":"t"`); got != original {
 		t.Errorf("the copy ends with\n%s\nwant\n%s", got[len(got)-500:], original[len(original)-500:])
 	}

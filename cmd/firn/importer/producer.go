@@ -60,6 +60,7 @@ type producer struct {
 	broken    error                 // why the open transaction cannot be committed
 	producing bool                  // kgo has a transaction open
 	window    window
+	spans     batchSpans
 	written   marks // offset ranges of the records that the next commit builds on
 }
 
@@ -67,7 +68,8 @@ type producer struct {
 // producer and aborts any transaction that it has left. After an outage it fails instead if that is another run's.
 func (j *job) connect(ctx context.Context, name string) (*producer, error) {
 	p := &producer{topic: j.topic.name, topicID: j.topic.id, identity: identity{name: name}, timeout: j.sending.Timeout,
-		recovery: j.recovery, window: window{size: firstWindow}}
+		recovery: j.recovery, window: window{size: firstWindow},
+		spans: newBatchSpans(j.topic.partitions, j.topic.expiry.segmentMs)}
 	var options []kgo.Opt
 	if name != "" {
 		options = append(slices.Clip(j.clientOptions), kgo.ProducerBatchMaxBytes(j.topic.batchBytes),
@@ -162,6 +164,7 @@ func (p *producer) produce(l *ledger, batch []kgo.Record, done func()) error {
 			bytes += records.Size(&batch[i])
 		}
 		p.window.add(max(bytes, int64(len(batch))), time.Now())
+		p.spans.credit += bytes
 		left := len(batch) // needs no lock: kgo calls one promise at a time
 		promise := func(record *kgo.Record, err error) {
 			if err != nil {
@@ -177,6 +180,12 @@ func (p *producer) produce(l *ledger, batch []kgo.Record, done func()) error {
 			}
 		}
 		for i := range batch {
+			if p.spans.add(&batch[i]) {
+				if err := cmp.Or(p.client.Flush(p.client.Ctx), p.failed()); err != nil {
+					return err
+				}
+				p.alive()
+			}
 			p.client.Produce(p.client.Ctx, &batch[i], promise)
 		}
 		return p.failed()

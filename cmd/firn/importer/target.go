@@ -14,6 +14,7 @@ import (
 
 	"github.com/firnlog/firn/cmd/firn/cli"
 	"github.com/firnlog/firn/cmd/firn/topic"
+	"github.com/firnlog/firn/internal/human"
 	"github.com/firnlog/firn/internal/records"
 	"github.com/firnlog/firn/internal/retry"
 )
@@ -34,6 +35,7 @@ type target struct {
 	id         kadm.TopicID
 	partitions int32
 	batchBytes int32
+	maxBytes   int32 // max.message.bytes
 	records.TopicRules
 	expiry expiry
 
@@ -57,9 +59,7 @@ func (j *job) findTopic(client *cli.Session) (exists bool, err error) {
 func HistoryConfigs(ownTimestamps bool, chosen map[string]string) map[string]string {
 	configs := map[string]string{"retention.ms": "-1", "retention.bytes": "-1"}
 	if ownTimestamps {
-		// Segments roll by record timestamps. With the default of a week, ten years of data would give 500 small
-		// segments.
-		configs["segment.ms"], configs["message.timestamp.type"] = cli.Decimal(365*dayMs), "CreateTime"
+		configs["message.timestamp.type"] = "CreateTime"
 	}
 	maps.Copy(configs, chosen)
 	return configs
@@ -132,6 +132,7 @@ func (j *job) describeTopic(client *cli.Session) error {
 
 func (j *job) adoptSettings(client *cli.Session, settings []kadm.Config, maxMessageBytes int32) {
 	t := &j.topic
+	t.maxBytes = maxMessageBytes
 	t.batchBytes = min(cmp.Or(int32(j.sending.BatchBytes), maxMessageBytes), maxMessageBytes, bufferBytes)
 	t.TopicRules = records.RulesOf(settings)
 	t.expiry = expiryOf(client, settings, t.TopicRules)
@@ -169,11 +170,19 @@ func (t *target) rejectSize(bytes int64) error {
 }
 
 func (t *target) checkBatch(record *kgo.Record) error {
-	if size := records.Size(record); size+int64(recordOverhead+headerOverhead*len(record.Headers)) > int64(t.batchBytes) {
-		return fmt.Errorf("its %d bytes do not fit into a batch of %d: increase max.message.bytes or --batch-size",
-			size, t.batchBytes)
+	size := records.Size(record)
+	needed := size + int64(recordOverhead+headerOverhead*len(record.Headers))
+	if needed <= int64(t.batchBytes) {
+		return nil
 	}
-	return nil
+	advice := "increase --batch-size"
+	if needed > bufferBytes {
+		advice = "this command sends no record above " + human.Bytes(bufferBytes)
+	} else if needed > int64(t.maxBytes) {
+		advice = fmt.Sprintf("this command applies max.message.bytes before compression, so run `firn topic alter %s -c "+
+			"max.message.bytes=%d`", t.name, (needed>>20+1)<<20)
+	}
+	return fmt.Errorf("its %d bytes do not fit into a batch of %d: %s", size, t.batchBytes, advice)
 }
 
 // reject returns an error if the record is too large, lacks a key in a compacted topic, or has a timestamp too far in
