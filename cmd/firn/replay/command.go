@@ -62,9 +62,10 @@ func Command() *cobra.Command {
 			"source has when it first starts. -o -N starts at the last N committed records of each partition,\n" +
 			"before any filter.\n\n" +
 			"After a failure, run the same command again: it continues where it stopped, and read_committed consumers\n" +
-			"see each record once. After a success, it adds nothing. The target recognises a replay by its topics,\n" +
-			"its selection and --id, as long as the topic exists (Apache Kafka: for a week). Relative times keep\n" +
-			"their first meaning.\n\n" +
+			"see each record once. After a success, it adds nothing, unless it has a relative time such as --since -2h.\n" +
+			"Each run then copies what earlier runs have not, and exits with 3 after a gap between their windows.\n" +
+			"The target recognises a replay by its topics, its selection and --id, as long as the topic exists\n" +
+			"(Apache Kafka: for a week).\n\n" +
 			"For a job with windows, --pace-group merges the partitions by timestamp, and sends at most --lead of event\n" +
 			"time beyond what the job has committed. --in-order only merges, and --speed follows the clock.\n\n" +
 			"--where selects as in `firn consume`. The replay stops with status 3 at a type error or a record that it\n" +
@@ -80,7 +81,7 @@ func Command() *cobra.Command {
 	r := &request{cmd: cmd, from: export.AddSourceFlags(cmd), cluster: cli.AddTargetFlags(cmd)}
 	r.addFlags(cmd.Flags())
 	return cli.PrintResult(cmd, func(cmd *cobra.Command, args []string) (*replayed, error) {
-		j := &job{request: r}
+		j := &job{request: r, began: time.Now()}
 		if err := j.settle(); err != nil {
 			return nil, cli.UsageError(cmd, err)
 		}
@@ -155,7 +156,7 @@ func (j *job) settle() (err error) {
 	}
 	// A relative --since may have moved past a fixed --until since the first run. That is an error only for a new replay,
 	// because a resumed one uses its stored window.
-	if j.filter, j.windowErr = j.filters.Filter(time.Now(), j.cmd.ErrOrStderr()); j.windowErr != nil {
+	if j.filter, j.windowErr = j.filters.Filter(j.began, j.cmd.ErrOrStderr()); j.windowErr != nil {
 		if j.filter, err = j.filters.Filter(time.Unix(0, 0), io.Discard); err != nil {
 			return j.windowErr
 		}

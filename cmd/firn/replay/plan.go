@@ -15,7 +15,8 @@ import (
 	"github.com/firnlog/firn/internal/where"
 )
 
-const planVersion = 1
+// A plan that follows another has laterPlanVersion, so that release 0.7 does not resume it and repeat records.
+const planVersion, laterPlanVersion = 1, 2
 
 // plan holds the source offsets that a replay copies, and its progress. Each transaction commits the plan together with
 // the records (see docs/internals/format.md).
@@ -30,6 +31,12 @@ type plan struct {
 	// Number of planned offsets skipped because the source had deleted or lost them.
 	Missing int64  `json:"missing,omitempty"`
 	Spans   []span `json:"spans"`
+
+	// The other fields are set only if the selection depends on the time of the run.
+	Began  time.Time `json:"began,omitzero"`   // of the run that made the plan
+	Round  int       `json:"round,omitempty"`  // the number of earlier plans
+	Copied *copied   `json:"copied,omitempty"` // what they cover within Spans
+	Gap    string    `json:"gap,omitempty"`    // says what neither they nor this plan cover
 }
 
 // span is the offset range [first, end) to copy from one source partition. Offsets below next have been processed.
@@ -55,7 +62,7 @@ func (p *plan) encode() string {
 }
 
 func parsePlan(text string) (p plan, err error) {
-	if json.Unmarshal([]byte(text), &p) != nil || p.Version != planVersion {
+	if json.Unmarshal([]byte(text), &p) != nil || p.Version != planVersion && p.Version != laterPlanVersion {
 		return p, errors.New("its position was committed by another program or a newer firn: --id NAME starts a new replay")
 	}
 	return p, nil
@@ -118,10 +125,9 @@ func nameOf(flags *pflag.FlagSet, source string, sourceID, targetID [16]byte) st
 // fixedOffsets normalizes the value of --offset, so that different spellings yield the same replay name. If the value
 // is invalid or depends on the current time, it is returned unchanged.
 func fixedOffsets(text string) string {
-	one, err := records.ParseOffsetRange(text, time.Unix(1e9, 0))
-	other, otherErr := records.ParseOffsetRange(text, time.Unix(2e9, 0))
+	one, fixed := fixedRange(text)
 	switch {
-	case err != nil || otherErr != nil || one != other:
+	case !fixed:
 		return text
 	case one.From.Kind == records.AtStart && one.To.Kind == records.AtEnd:
 		return "start"
@@ -129,12 +135,23 @@ func fixedOffsets(text string) string {
 	return fmt.Sprint(one.From, one.To)
 }
 
+func fixedRange(text string) (_ records.OffsetRange, fixed bool) {
+	one, err := records.ParseOffsetRange(text, time.Unix(1e9, 0))
+	other, otherErr := records.ParseOffsetRange(text, time.Unix(2e9, 0))
+	return one, err == nil && otherErr == nil && one == other
+}
+
+func fixedWindow(since, until string) (_ records.Window, fixed bool) {
+	one, err := records.ParseWindow(since, until, "", time.Unix(1e9, 0))
+	other, otherErr := records.ParseWindow(since, until, "", time.Unix(2e9, 0))
+	return one, err == nil && otherErr == nil && one == other
+}
+
 // fixedTimes normalizes --since and --until to Unix milliseconds, so that different spellings give the same replay
 // name. If either depends on the current time, it returns both unchanged.
 func fixedTimes(since, until string) (string, string) {
-	one, err := records.ParseWindow(since, until, "", time.Unix(1e9, 0))
-	other, otherErr := records.ParseWindow(since, until, "", time.Unix(2e9, 0))
-	if err != nil || otherErr != nil || one != other {
+	one, fixed := fixedWindow(since, until)
+	if !fixed {
 		return since, until
 	}
 	return fmt.Sprint(one.Since.UnixMilli()), fmt.Sprint(one.Until.UnixMilli())

@@ -81,6 +81,9 @@ func (r *recordReader) each(ctx context.Context, batch record.Batch, visit func(
 // selects reports whether a record matches the filters. With --decode, a key or value that has a schema is matched in
 // its JSON form.
 func (j *job) selects(ctx context.Context, stored *kgo.Record) (selected bool, err error) {
+	if j.plan.Copied.has(stored.Partition, stored.Offset, stored.Timestamp) {
+		return false, nil
+	}
 	if j.decoder == nil || !j.filter.Window.Contains(stored.Timestamp.UnixMilli()) {
 		return j.filter.Matches(stored), nil
 	}

@@ -17,7 +17,7 @@ import (
 	"github.com/firnlog/firn"
 )
 
-func TestReplayContinuesWithItsFirstWindowAndEndOffsets(t *testing.T) {
+func TestReplayFinishesAnEarlierWindowBeforeItsOwn(t *testing.T) {
 	const partitions = 220 // the plan needs a second group
 	s := newSite(t)
 	s.firn(fmt.Sprint("topic create t -p ", partitions), 0)
@@ -31,8 +31,8 @@ func TestReplayContinuesWithItsFirstWindowAndEndOffsets(t *testing.T) {
 	group := s.interrupt(line+" --repartition", s).Group
 	s.write(numbered(5, 5)...)
 	s.firn(line, 1, "--repartition=true")
-	s.firn(line+" --repartition", 0, "continuing this replay (--since 2", "replayed 440 records", "1 in earlier")
-	if got := s.read("u")["0"]; len(got) != 441 || len(slices.Compact(slices.Sorted(slices.Values(got)))) != 441 {
+	s.firn(line+" --repartition", 0, "continuing this replay (--since 2", "replayed 445 records", "1 in earlier")
+	if got := s.read("u")["0"]; len(got) != 446 || len(slices.Compact(slices.Sorted(slices.Values(got)))) != 446 {
 		t.Errorf("the target has %d records, or duplicates", len(got))
 	}
 	_, err := kadm.NewClient(s.client()).DeleteGroup(t.Context(), group+"-1")

@@ -25,7 +25,9 @@ type job struct {
 	registry  *cli.RegistryFlag // the target cluster's schema registry
 	configs   map[string]string
 	filter    records.Filter
-	windowErr error // why the time window is invalid for a new replay
+	window    records.Window // as the flags give it; a plan may have another
+	windowErr error          // why the time window is invalid for a new replay
+	round     int            // of the plan that this run has made, or -1
 
 	source   *export.Reader
 	decoder  *schema.Registry // decodes keys and values for the filters; nil without --decode
@@ -76,7 +78,7 @@ func (r *replayed) WriteText(w io.Writer) error {
 }
 
 func (j *job) run(topic string) (_ *replayed, err error) {
-	j.began = time.Now()
+	j.window, j.round = j.filter.Window, -1
 	j.result, j.schemas = replayed{Topic: topic, To: j.to, DryRun: j.dryRun, Notes: []string{}}, j.compareSchemas()
 	if j.source, err = j.from.Open(topic, j.sending.Timeout); err != nil {
 		return nil, err
@@ -128,7 +130,16 @@ func (j *job) replay() (*replayed, error) {
 		} else {
 			err = j.sender.recover(writer)
 		}
-		if err != nil || j.result.Done {
+		if err == nil && !j.result.Done {
+			err = j.sender.send(writer)
+		}
+		if err != nil || !j.owesWindow() {
+			return err
+		}
+		if err = j.advance(); err == nil {
+			err = j.startSender(true, j.needsPreview())
+		}
+		if err != nil {
 			return err
 		}
 		return j.sender.send(writer)
@@ -145,9 +156,13 @@ func (j *job) replay() (*replayed, error) {
 		j.note("the replay is not finished: the same command continues it")
 		return &j.result, err
 	}
+	lacks := j.plan.Gap
 	if j.result.Missing > 0 {
-		return &j.result, cli.Partial(fmt.Errorf("the replay lacks %s that the source no longer had",
+		lacks = joinGaps(lacks, fmt.Sprintf("the replay lacks %s that the source no longer had",
 			human.Count(int(j.result.Missing), "offset")))
+	}
+	if lacks != "" {
+		return &j.result, cli.Partial(errors.New(lacks))
 	}
 	return &j.result, nil
 }
@@ -167,15 +182,19 @@ func (j *job) start(writer *importer.Writer) (err error) {
 	if err != nil || j.result.Done {
 		return err
 	}
+	return j.startSender(j.result.Earlier == 0 || writer.Lost, writer.State == "" && j.needsPreview())
+}
+
+// startSender sets j.sender. first is true if no record of the plan has been sent.
+func (j *job) startSender(first, preview bool) error {
 	scratch, err := j.findScratch()
-	if err == nil && writer.State == "" && j.needsPreview() {
+	if err == nil && preview {
 		_, _, err = j.preview()
 		j.unmatched.Take() // these records are read again
 	}
 	if err != nil {
 		return err
 	}
-	first := j.result.Earlier == 0 || writer.Lost
 	if scratch != nil && !first && !j.plan.InOrder {
 		j.note("an earlier run did not order its records by time, so a job with windows may drop many of the rest as " +
 			"late: to rebuild its results, replay into a new topic")
@@ -188,6 +207,7 @@ func (j *job) start(writer *importer.Writer) (err error) {
 }
 
 func (j *job) begin() error {
+	j.round = 0
 	if err := j.newPlan(); err != nil {
 		return err
 	}
@@ -213,12 +233,14 @@ func (j *job) resume(writer *importer.Writer) (err error) {
 	switch {
 	case changed != "":
 		return fmt.Errorf("%s began with %s: keep that, or start another with --id NAME", which, changed)
+	case j.result.Done && j.owesWindow():
+		return nil
 	case j.result.Done:
 		j.note(which + " is already done; --id NAME starts another")
 		return nil
 	case writer.Lost:
 		j.note("the target has lost all records of " + which + ", so they are sent again")
-		j.plan.rewind()
+		j.plan.restart()
 	default:
 		j.note(fmt.Sprintf("continuing %s after %s", which, human.Count(int(j.result.Earlier), "record")))
 	}

@@ -55,6 +55,9 @@ func (j *job) newSender(scratch *scratch) *sender {
 		scan: j.newScan(scratch), from: j.plan.pending(), interval: transactionInterval,
 		bucket: limit.NewBytes(float64(j.rate.perSecond)), pace: newPace(j.lead, float64(j.speed), j.follower != nil),
 	}
+	if last := j.sender; last != nil { // it has finished an earlier run's window
+		s.sent, s.flushed, s.committed, s.attempted = last.committed, last.committed, last.committed, last.committed
+	}
 	if scratch != nil {
 		s.width = cmp.Or(int(j.plan.Repartition), len(s.from))
 	}
@@ -76,7 +79,7 @@ func (s *sender) recover(writer *importer.Writer) (err error) {
 	count, done := writer.Committed()
 	if writer.Lost {
 		s.note("the target has lost all records of this replay, so they are sent again")
-		s.plan.rewind()
+		s.plan.restart()
 		s.from, s.result.Earlier, s.committed = s.plan.pending(), 0, tally{}
 		err = s.prepare()
 	} else if count == s.result.Earlier+s.attempted.records {

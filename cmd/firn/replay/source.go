@@ -2,6 +2,7 @@ package replay
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/firnlog/firn/cmd/firn/cli"
 	"github.com/firnlog/firn/internal/epochs"
@@ -23,6 +24,9 @@ func (j *job) newPlan() error {
 		return err
 	}
 	j.plan = plan{Version: planVersion, Window: j.filter.Window, NoBroker: j.source.Client == nil}
+	if j.moves() {
+		j.plan.Began = j.began.Truncate(time.Millisecond).UTC()
+	}
 	if j.repartition && j.target != nil {
 		j.plan.Repartition = j.target.Partitions
 	}

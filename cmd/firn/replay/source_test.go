@@ -4,15 +4,12 @@ package replay
 
 import (
 	"context"
-	"io"
 	"strings"
 	"testing"
-
-	"github.com/spf13/cobra"
+	"time"
 
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/cmd/firn/cli"
-	exportcmd "github.com/firnlog/firn/cmd/firn/export"
 	"github.com/firnlog/firn/internal/epochs"
 	"github.com/firnlog/firn/table/export"
 )
@@ -39,13 +36,7 @@ func (s truncated) EpochEnds(ctx context.Context, asked map[int32]int32) (map[in
 
 // replayTruncated replays the topic t as a truncated source.
 func (s *site) replayTruncated(flags string, end int64) (err error) {
-	cmd := &cobra.Command{Use: "replay"}
-	cmd.SetContext(s.Context())
-	cmd.SetErr(io.Discard)
-	j := &job{request: &request{cmd: cmd, from: exportcmd.AddSourceFlags(cmd), cluster: cli.AddTargetFlags(cmd)}}
-	j.addFlags(cmd.Flags())
-	s.must(cmd.ParseFlags(strings.Fields(flags + " --ignore-schemas -b " + s.node.Addr())))
-	s.must(j.settle())
+	j := s.jobAt(time.Now(), flags)
 	j.source, err = j.from.Open("t", 0)
 	s.must(err)
 	defer j.source.Close()

@@ -1,0 +1,164 @@
+package replay
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/firnlog/firn/internal/human"
+	"github.com/firnlog/firn/internal/records"
+)
+
+// lookBackParts makes a later run look back a tenth further than --since says, as far as an earlier window has reached.
+// Otherwise a run that starts a moment late, or a record that does, would fall between two windows.
+const lookBackParts = 10
+
+// copied describes what the earlier windows of a replay with a relative --until have selected: the records before
+// Until, below each partition's offset in Ends. Windows and offsets only advance, so the last window implies the others.
+type copied struct {
+	Until time.Time       `json:"until"`
+	Ends  map[int32]int64 `json:"ends"`
+}
+
+// has reports whether an earlier window covers a record. c may be nil.
+func (c *copied) has(partition int32, offset int64, at time.Time) bool {
+	return c != nil && at.Before(c.Until) && offset < c.Ends[partition]
+}
+
+// moves reports whether the selection depends on the time of the run, so that each run has records of its own.
+func (r *request) moves() bool {
+	text := func(name string) string { return r.cmd.Flags().Lookup(name).Value.String() }
+	_, fixedWindow := fixedWindow(text("since"), text("until"))
+	_, fixedRange := fixedRange(text("offset"))
+	return !fixedWindow || !fixedRange
+}
+
+// owesWindow reports whether this run has yet to plan its own window, after an earlier run's.
+func (j *job) owesWindow() bool {
+	return j.plan.Round != j.round && j.moves() && j.windowErr == nil
+}
+
+// advance replaces a finished plan with one for this run's window, without the records of earlier windows.
+func (j *job) advance() error {
+	last := j.plan
+	if j.source.Client == nil && !last.NoBroker {
+		return errors.New("this replay began without --no-broker: keep that, or start another with --id NAME")
+	}
+	window, gap := nextWindow(last.Window, last.Began, j.window, j.began)
+	j.filter.Window = window
+	if err := j.newPlan(); err != nil {
+		return err
+	}
+	if err := j.dropLostEnds(last.Spans); err != nil {
+		return err
+	}
+	p := &j.plan
+	p.Version, p.Round, p.Repartition, p.Gap = laterPlanVersion, last.Round+1, last.Repartition, gap
+	if err := p.exclude(&last); err != nil {
+		return fmt.Errorf("topic %s: %w; --id NAME starts another replay", j.source.Topic, err)
+	}
+	if j.sender != nil { // this run has finished the last plan, so it still has to report what that lacks
+		p.Missing, p.Gap = last.Missing, joinGaps(last.Gap, p.Gap)
+	}
+	j.round, j.result.Missing, j.result.Done = p.Round, p.Missing, false
+	if err := j.checkPartitions(); err != nil {
+		return err
+	}
+	return j.prepareSource()
+}
+
+// nextWindow returns the window of a run that follows another, and describes the time that neither covers, if any.
+// lastBegan is zero if release 0.7 has made the last plan.
+func nextWindow(last records.Window, lastBegan time.Time, asked records.Window, now time.Time,
+) (next records.Window, gap string) {
+	if next = asked; next.Until.Before(last.Until) { // a clock has gone back
+		next.Until = last.Until
+	}
+	if asked.Since.IsZero() {
+		return next, ""
+	}
+	reach := now.Sub(asked.Since)
+	next.Since = asked.Since.Add(-max(reach, 0) / lookBackParts).Truncate(time.Millisecond)
+	if next.Since.Before(last.Since) {
+		next.Since = last.Since
+	}
+	end := last.Until
+	if lastBegan.IsZero() {
+		lastBegan = last.Since.Add(reach)
+	}
+	if end.IsZero() || lastBegan.Before(end) {
+		end = lastBegan
+	}
+	if next.Since.After(end) && next.Since.After(last.Since) {
+		gap = fmt.Sprintf("there is a gap between the last run's window and this one: to copy its records, run the "+
+			"command once with %s", records.Window{Since: end, Until: next.Since})
+	}
+	return next, gap
+}
+
+// dropLostEnds shortens finished spans to what the source still has, because it may reuse the other offsets.
+func (j *job) dropLostEnds(spans []span) error {
+	asked := map[int32]int32{}
+	for _, s := range spans {
+		if s.epoch >= 0 {
+			asked[s.partition] = int32(s.epoch)
+		}
+	}
+	ends, err := j.source.EpochEnds(j.source.Ctx, asked)
+	for i := range spans {
+		s := &spans[i]
+		if kept, known := ends[s.partition]; known && kept.EndOffset >= 0 && !kept.Covers(s.epoch, s.end) {
+			s.end, s.epoch = min(s.end, kept.EndOffset), kept.Epoch
+		}
+	}
+	return err
+}
+
+// exclude removes from a new plan what last and its predecessors have covered. It keeps a span for each of their
+// partitions, so that the next plan can do the same.
+func (p *plan) exclude(last *plan) error {
+	if !last.Window.Until.IsZero() {
+		p.Copied = &copied{Until: last.Window.Until, Ends: map[int32]int64{}}
+	}
+	var skipped int64
+	for _, done := range last.Spans {
+		at, found := slices.BinarySearchFunc(p.Spans, done.partition, func(s span, partition int32) int {
+			return int(s.partition - partition)
+		})
+		if !found {
+			p.Spans = slices.Insert(p.Spans, at, span{done.partition, done.end, done.end, done.end, done.epoch})
+		}
+		s := &p.Spans[at]
+		switch {
+		case s.end < done.end:
+			return fmt.Errorf("partition %d ends at offset %d, and earlier runs have read it up to %d", s.partition, s.end,
+				done.end)
+		case p.Copied != nil:
+			p.Copied.Ends[s.partition] = done.end
+		case s.first <= done.end:
+			s.first, s.next = done.end, done.end
+		case p.Window.IsZero():
+			skipped += s.first - done.end
+		}
+	}
+	if skipped > 0 {
+		p.Gap = fmt.Sprintf("there is a gap of %s between the last run's end and this run's start",
+			human.Count(int(skipped), "offset"))
+	}
+	return nil
+}
+
+// restart prepares a plan for a target that has lost all records of the replay.
+func (p *plan) restart() {
+	if p.rewind(); p.Round > 0 {
+		p.Gap = "the target has also lost the records of earlier windows: copy them with a fixed --since and --until"
+	}
+}
+
+func joinGaps(earlier, later string) string {
+	if earlier == "" || later == "" {
+		return earlier + later
+	}
+	return earlier + "; " + later
+}
