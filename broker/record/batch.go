@@ -242,6 +242,12 @@ func (b Batch) SetLeaderEpoch(epoch kafka.LeaderEpoch) {
 	binary.BigEndian.PutUint32(b[atLeaderEpoch:], uint32(epoch))
 }
 
+// ClearTransactional makes a data batch count as committed without a marker.
+func (b Batch) ClearTransactional() {
+	binary.BigEndian.PutUint16(b[atAttributes:], uint16(b.Attributes()&^transactionalBit))
+	b.updateCRC()
+}
+
 // VerifyCRC compares the header's checksum with the bytes it covers.
 func (b Batch) VerifyCRC() error {
 	if computed := b.computeCRC(); computed != b.CRC() {

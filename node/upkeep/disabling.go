@@ -60,7 +60,13 @@ func (p *Partitions) Download(ctx context.Context, id kafka.TopicIDPartition, lo
 	if err != nil {
 		return err
 	}
-	return remote.Download(ctx, log, wanted)
+	partition, err := p.Replicas.PartitionByID(id)
+	if err != nil {
+		return err
+	}
+	// The local cleaner removes a marker only once the remote segments are compacted past it.
+	compacted := isCompacted(partition) || remoteCleaned(log, p.tierOf(partition)).Offset > log.LogStartOffset()
+	return remote.Download(ctx, log, compacted, wanted)
 }
 
 // bytesBelow returns an upper bound on the unpacked size of a manifest's records below an offset.

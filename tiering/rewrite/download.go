@@ -17,15 +17,15 @@ const downloadStep = 1 << 20
 
 // Download copies the remote records that precede a local log into it, one segment at a time and newest first, so that
 // the local log never has a gap. It fails with storage.ErrSegmentsChanged once wanted returns false, and at lost
-// offsets, which readers of a local log would skip silently.
-func (l *Log) Download(ctx context.Context, local *storage.Log, wanted func() bool) error {
+// offsets, which readers of a local log would skip silently. See outcomes for compacted.
+func (l *Log) Download(ctx context.Context, local *storage.Log, compacted bool, wanted func() bool) error {
 	for end := local.LocalLogStartOffset(); end > max(l.start, local.LogStartOffset()); {
 		entries, err := l.segmentsIn(end-1, end)
 		if err == nil && len(entries) == 0 {
 			err = fmt.Errorf("no remote segment has offset %d", end-1)
 		}
 		if err == nil {
-			err = l.download(ctx, local, entries[0], end, wanted)
+			err = l.download(ctx, local, entries[0], end, compacted, wanted)
 		}
 		if err != nil {
 			return fmt.Errorf("download the records below offset %d: %w", end, l.confirmMissing(err))
@@ -37,7 +37,7 @@ func (l *Log) Download(ctx context.Context, local *storage.Log, wanted func() bo
 
 // download prepends to the local log the batches of one remote segment below end.
 func (l *Log) download(ctx context.Context, local *storage.Log, entry command.SegmentEntry, end int64,
-	wanted func() bool,
+	compacted bool, wanted func() bool,
 ) (err error) {
 	object, base := l.stored(entry), max(entry.BaseOffset, l.start)
 	if object.tail, err = l.tail(ctx, entry); err != nil {
@@ -45,6 +45,10 @@ func (l *Log) download(ctx context.Context, local *storage.Log, entry command.Se
 	}
 	if lost, found := object.tail.FirstLost(base, end); found {
 		return &segment.LostError{Lost: lost}
+	}
+	settled, err := outcomesOf(local, object.tail.Aborted(base, end), end, compacted)
+	if err != nil {
+		return err
 	}
 	source := l.source(ctx, object, reading{aheadBytes: aheadBytes})
 	source.log = l
@@ -63,7 +67,7 @@ func (l *Log) download(ctx context.Context, local *storage.Log, entry command.Se
 	defer into.Abort()
 	var pending []byte
 	for ; err == nil && batch.BaseOffset() < end; batch, err = source.Next() {
-		if pending = append(pending, batch...); len(pending) < downloadStep {
+		if pending = settled.append(pending, batch); len(pending) < downloadStep {
 			continue
 		}
 		if err := into.Append(pending); err != nil {
