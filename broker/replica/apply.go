@@ -164,7 +164,7 @@ func (m *Manager) open(fresh []opening) {
 		p := one.partition
 		if created.Err != nil {
 			p.fault = fmt.Errorf("%s is offline: %w", p.topicPartition, created.Err)
-			p.savedEnd = m.options.Logs.SavedEnd(p.id)
+			p.savedEnd, p.sealed = m.options.Logs.SavedEnd(p.id), m.options.Logs.SealedPart(p.topicPartition, p.id.ID)
 			m.openSoon()
 		} else {
 			p.log = created.Log

@@ -57,6 +57,9 @@ func (p *Partition) FindOffset(ctx context.Context, query OffsetQuery) (storage.
 	if tier := p.uploadedTier(); tier != nil {
 		return p.findUploaded(ctx, tier, query)
 	}
+	if start, serves := p.servesSealed(); serves {
+		return p.findSealed(start, query)
+	}
 	if query.Debugging {
 		log, state, err := p.holding(query.CurrentLeaderEpoch)
 		if err != nil {
@@ -197,11 +200,10 @@ func (p *Partition) maxTimestamp(ctx context.Context, log *storage.Log, upTo int
 // requested one, with its end offset.
 func (p *Partition) EndOffsetForEpoch(epoch, current kafka.LeaderEpoch) (epochs.End, error) {
 	if tier := p.uploadedTier(); tier != nil {
-		if err := p.checkEpoch(p.state.Load(), current); err != nil {
-			return epochs.Unknown(), err
-		}
-		end, err := p.uploadedEpochEnd(epoch)
-		return visibleEnd(end, epoch, tier.VisibleStart()), err
+		return p.offlineEpochEnd(epoch, current, tier.VisibleStart(), p.uploadedEpochEnd)
+	}
+	if start, serves := p.servesSealed(); serves {
+		return p.offlineEpochEnd(epoch, current, start, p.sealedEpochEnd)
 	}
 	log, err := p.leaderLog(current)
 	if err == nil && p.mayBeOvertaken(log, unknownOffset, epoch) {

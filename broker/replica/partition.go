@@ -32,9 +32,10 @@ type Partition struct {
 	log       *storage.Log
 	fault     error
 	directory kafka.UUID // the assigned log directory if log is nil; guarded by Manager.applying
-	// If log is nil, savedEnd is a lower bound of its end offset, and uploadedEpochs may hold the leader epochs of the
-	// remote segments. See uploadedTier.
+	// If log is nil, savedEnd is a lower bound of its end offset, uploadedEpochs may hold the leader epochs of the
+	// remote segments, and sealed the readable local ones. See uploadedTier and servesSealed.
 	savedEnd       int64
+	sealed         *storage.Sealed
 	uploadedEpochs atomic.Pointer[epochs.History]
 
 	// config and state are replaced as a whole when the metadata changes, and read without a lock.

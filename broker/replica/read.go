@@ -122,6 +122,9 @@ func (m *Manager) read(f *FetchPartition, params *FetchParams, maxBytes int, atL
 	if tier := f.Partition.uploadedTier(); tier != nil {
 		return f.Partition.readUploaded(tier, f, params, maxBytes)
 	}
+	if start, serves := f.Partition.servesSealed(); serves {
+		return f.Partition.readSealed(start, f, params, maxBytes, atLeastOne), nil
+	}
 	log, err := f.Partition.leaderLog(f.CurrentLeaderEpoch)
 	if err != nil {
 		return failed(err), nil

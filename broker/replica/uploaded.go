@@ -16,54 +16,84 @@ import (
 // stays offline for everything else, and its files are not touched. The end of the log is unknown, so a request whose
 // result depends on it gets the storage error, which clients retry without changing their position.
 
-// uploadedTier returns the tier state if the partition serves only its uploaded records, and otherwise nil. A linked
-// partition does not, because its consumers must be checked against the source.
-func (p *Partition) uploadedTier() *image.TierState {
+// isOfflineOnlyReplica reports whether the partition may serve a part of its offline log. A linked partition may not,
+// because its consumers must be checked against the source.
+func (p *Partition) isOfflineOnlyReplica() bool {
 	if p.log != nil {
-		return nil
+		return false
 	}
 	state := p.state.Load()
-	if state.deleted || state.replicas > 1 || state.leader != p.manager.options.BrokerID || state.linked() ||
-		state.tier == nil || state.tier.End <= state.tier.VisibleStart() {
+	return !state.deleted && state.replicas <= 1 && state.leader == p.manager.options.BrokerID && !state.linked()
+}
+
+// uploadedTier returns the tier state if the partition serves only its uploaded records, and otherwise nil.
+func (p *Partition) uploadedTier() *image.TierState {
+	if !p.isOfflineOnlyReplica() {
 		return nil
 	}
-	return state.tier
+	if tier := p.state.Load().tier; tier != nil && tier.End > tier.VisibleStart() {
+		return tier
+	}
+	return nil
+}
+
+// epochEnds returns where a leader epoch ends in the readable part of an offline log.
+type epochEnds func(kafka.LeaderEpoch) (epochs.End, error)
+
+// offlineBounds checks a fetch from the readable offsets [start, end) of an offline log. It returns a result without
+// records, which is final unless readable is true.
+func (p *Partition) offlineBounds(f *FetchPartition, params *FetchParams, start, end int64, endOf epochEnds) (
+	result FetchResult, readable bool,
+) {
+	if err := p.checkEpoch(p.state.Load(), f.CurrentLeaderEpoch); err != nil {
+		return failed(err), false
+	}
+	if params.Follower != nil || f.Offset >= end {
+		return failed(p.fault), false
+	}
+	// Report the end that the log is known to have reached, so that no consumer takes the readable end for it.
+	end = max(end, p.savedEnd)
+	result = FetchResult{HighWatermark: end, LastStableOffset: end, LogStartOffset: start}
+	if f.LastFetchedEpoch != kafka.NoLeaderEpoch {
+		ours, err := endOf(f.LastFetchedEpoch)
+		if err != nil {
+			return failed(err), false
+		}
+		if !ours.Covers(f.LastFetchedEpoch, f.Offset) {
+			result.Diverging = &ours
+			return result, false
+		}
+	}
+	if f.Offset < start {
+		return failed(fmt.Errorf("fetch %s from %d, below its log start offset %d: %w",
+			p.topicPartition, f.Offset, start, kafka.OffsetOutOfRange)), false
+	}
+	return result, !params.NoRecords
+}
+
+// offlineEpochEnd is the equivalent of EndOffsetForEpoch for an offline log that is readable from start on.
+func (p *Partition) offlineEpochEnd(epoch, current kafka.LeaderEpoch, start int64, endOf epochEnds) (
+	epochs.End, error,
+) {
+	if err := p.checkEpoch(p.state.Load(), current); err != nil {
+		return epochs.Unknown(), err
+	}
+	end, err := endOf(epoch)
+	return visibleEnd(end, epoch, start), err
 }
 
 // readUploaded is the equivalent of Manager.read for a partition with an uploadedTier.
 func (p *Partition) readUploaded(tier *image.TierState, f *FetchPartition, params *FetchParams, maxBytes int) (
 	FetchResult, *coldRead,
 ) {
-	if err := p.checkEpoch(p.state.Load(), f.CurrentLeaderEpoch); err != nil {
-		return failed(err), nil
-	}
-	if params.Follower != nil || f.Offset >= tier.End {
-		return failed(p.fault), nil
-	}
-	// Report the end that the log is known to have reached, so that no consumer takes the remote end for it.
-	end := max(tier.End, p.savedEnd)
-	result := FetchResult{HighWatermark: end, LastStableOffset: end, LogStartOffset: tier.VisibleStart()}
-	if f.LastFetchedEpoch != kafka.NoLeaderEpoch {
-		ours, err := p.uploadedEpochEnd(f.LastFetchedEpoch)
-		if err != nil {
-			return failed(err), nil
-		}
-		if !ours.Covers(f.LastFetchedEpoch, f.Offset) {
-			result.Diverging = &ours
-			return result, nil
-		}
-	}
-	if f.Offset < result.LogStartOffset {
-		return failed(fmt.Errorf("fetch %s from %d, below its log start offset %d: %w",
-			p.topicPartition, f.Offset, result.LogStartOffset, kafka.OffsetOutOfRange)), nil
-	}
-	if params.NoRecords {
+	result, readable := p.offlineBounds(f, params, tier.VisibleStart(), tier.End, p.uploadedEpochEnd)
+	if !readable {
 		return result, nil
 	}
 	return result, &coldRead{
 		partition: p, isolation: params.Isolation,
 		request: storage.RemoteReadRequest{
-			Offset: f.Offset, MaxBytes: min(maxBytes, f.MaxBytes), AtLeastOne: true, UpTo: end,
+			Offset: f.Offset, MaxBytes: min(maxBytes, f.MaxBytes), AtLeastOne: true, UpTo: result.HighWatermark,
 		},
 	}
 }

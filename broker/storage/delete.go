@@ -83,7 +83,8 @@ func (m *Manager) takeOut(tp kafka.TopicPartition) {
 	if l := m.logs[tp]; l != nil && m.moves[l.partition()] != nil {
 		m.moves[l.partition()].redirect(nil)
 	}
-	if _, isOffline := m.offline[tp]; isOffline {
+	if offline, isOffline := m.offline[tp]; isOffline {
+		offline.sealed.close()
 		m.env.metrics.offlineLogs.Dec()
 	}
 	delete(m.logs, tp)

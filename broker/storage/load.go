@@ -187,7 +187,11 @@ func (m *loader) loadLog(dir *directory, partitionDir string, tp kafka.TopicPart
 			err = dirErr
 		}
 		m.env.logger.Error("failed to open log", "partition", tp.String(), "err", err)
-		m.putOffline(dir, tp, id, storageError(fmt.Sprintf("open log %s", partitionDir), err))
+		offline := OfflineLog{TopicPartition: tp, TopicID: id, Dir: dir.path, sealed: m.openSealed(l, saved, err)}
+		offline.Err = storageError(fmt.Sprintf("open log %s", partitionDir), err)
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		m.noteOffline(offline)
 		return "", nil
 	}
 	if l.Predates(m.deletionOf(l.partition()).FirstEpoch) {
@@ -267,6 +271,7 @@ func (m *Manager) noteOffline(offline OfflineLog) {
 	if _, known := m.offline[offline.TopicPartition]; !known {
 		m.env.metrics.offlineLogs.Inc()
 	}
+	m.offline[offline.TopicPartition].sealed.close()
 	m.offline[offline.TopicPartition] = offline
 }
 

@@ -129,6 +129,7 @@ type OfflineLog struct {
 	TopicID        kafka.TopicID
 	Dir            string
 	Err            error
+	sealed         *Sealed // nil if nothing is readable
 }
 
 // removal is a partition directory that is scheduled for deletion.
@@ -435,6 +436,7 @@ func (m *Manager) Close() error {
 	loaded, damaged := m.loaded, map[string]bool{}
 	for _, offline := range m.offline {
 		damaged[offline.Dir] = true
+		offline.sealed.close()
 	}
 	m.mu.Unlock()
 
