@@ -4,6 +4,7 @@ package tiered
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -11,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/firnlog/firn/integration/testbed"
+	"github.com/firnlog/firn/internal/defect"
 	"github.com/firnlog/firn/tiering/objectstore/objectstoretest"
 )
 
@@ -99,4 +101,35 @@ func TestDisableTieringKeepsATransactionOfACompactedTopicAborted(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The consumer continues at the local log start offset. A link copies what it reads.
+func TestReaderOfACompactedTopicGetsTheMarkerOfARemoteTransaction(t *testing.T) {
+	if defect.Expect(t, "the local cleaner does not know which transactions have records only in the bucket",
+		`^the transaction at offset 1 has no marker$`) {
+		return
+	}
+	withARemoteTransaction(t, kgo.TryCommit, func(c *testbed.Cluster) {
+		outliveMarkers(c)
+		open := map[int64]int64{}
+		start := c.OffsetAt("t", 0, testbed.EarliestLocal)
+		local := c.Client(kgo.KeepControlRecords(),
+			kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{"t": {0: kgo.NewOffset().At(start)}}))
+		read := slices.DeleteFunc(c.ReadAll("t", 0), func(r *kgo.Record) bool { return r.Offset >= start })
+		for end, ctx := c.EndOf("t", 0), c.Ctx(); read[len(read)-1].Offset < end-1; {
+			fetches := local.PollFetches(ctx)
+			c.Must(fetches.Err())
+			read = append(read, fetches.Records()...)
+		}
+		for _, r := range read {
+			if r.Attrs.IsControl() {
+				delete(open, r.ProducerID)
+			} else if r.Attrs.IsTransactional() {
+				open[r.ProducerID] = r.Offset
+			}
+		}
+		for _, offset := range open {
+			t.Errorf("the transaction at offset %d has no marker", offset)
+		}
+	})
 }
