@@ -87,7 +87,7 @@ func newPartitions(parts *lifecycle.Parts, b *base.Base, h *history, m *membersh
 	p.replicas = newReplicas(b, h, p)
 	parts.OnStop(p.replicas.Drain)
 	h.tier.SetReplicas(p.replicas)
-	h.checkpoints.SetLogs(p.ledOffsets, p.epochStart)
+	h.checkpoints.SetLogs(p.ledOffsets, p.gapStart)
 	p.quotas = quota.New(b.Config.Quotas)
 	b.Registerer.MustRegister(quota.NewCollector(p.quotas, p.replicas.Traffic()))
 	p.fetcher, p.rebalancer = newFetcher(p, b), newRebalancer(p, b)
@@ -185,9 +185,8 @@ func (p *partitions) ledOffsets(tp kafka.TopicIDPartition, epoch kafka.LeaderEpo
 	return highWatermark, end, partition.CheckLeader(epoch) == nil
 }
 
-// epochStart returns the start offset of the leader epoch that contains offset, or 0 if the local log does not have
-// that epoch. It implements checkpoint.EpochStart.
-func (p *partitions) epochStart(tp kafka.TopicIDPartition, offset int64) (start int64) {
+// gapStart implements checkpoint.GapStart.
+func (p *partitions) gapStart(tp kafka.TopicIDPartition, ceiling int64) int64 {
 	partition, err := p.replicas.PartitionByID(tp)
 	if err != nil {
 		return 0
@@ -196,12 +195,7 @@ func (p *partitions) epochStart(tp kafka.TopicIDPartition, offset int64) (start 
 	if err != nil {
 		return 0
 	}
-	for _, entry := range log.Epochs() {
-		if entry.StartOffset <= offset {
-			start = entry.StartOffset
-		}
-	}
-	return start
+	return log.GapStart(ceiling)
 }
 
 func newPeers(b *base.Base, deps Dependencies) *peers.Client {

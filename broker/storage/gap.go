@@ -35,6 +35,25 @@ func (l *Log) forgetGap() {
 	l.gap = gap{}
 }
 
+// GapStart returns the first offset that the log has skipped to reach ceiling. The leader epoch of the batch at ceiling
+// starts there, unless it has transaction markers before the gap. Those count as skipped if they cannot be read.
+func (l *Log) GapStart(ceiling int64) (start int64) {
+	for _, entry := range l.Epochs() {
+		if entry.StartOffset <= ceiling {
+			start = entry.StartOffset
+		}
+	}
+	for {
+		from := max(start, l.LocalLogStartOffset())
+		read, err := l.Read(ReadRequest{Offset: from, UpTo: ceiling, MaxBytes: math.MaxInt32})
+		read.Region.Release()
+		if err != nil || read.Size == 0 {
+			return start
+		}
+		start = read.NextOffset
+	}
+}
+
 // rollBefore starts a new segment if the next batch should not go into the active one. The new segment starts at the
 // log end offset, or at the batch if its relative offset would otherwise overflow int32. In that case the previous
 // segment, even if empty, covers the gap.

@@ -124,6 +124,19 @@ func TestATruncationIntoAGapEndsTheLogBeforeIt(t *testing.T) {
 	})
 }
 
+func TestAGapStartsAfterTheMarkersOfItsLeaderEpoch(t *testing.T) {
+	withGaps(t, func(t *testing.T, _ *disk, l *Log, ceiling int64) {
+		for range 2 {
+			appendTransactional(t, l, record.NewEndMarker(7, 0, 2000, record.EndMarker{Type: record.Abort}), 6)
+			mustSucceed(t, l.Roll())
+		}
+		appendAbove(t, l, batchOf(2, 2000), ceiling)
+		if mustSucceed(t, l.Roll()); l.GapStart(ceiling) != 5 {
+			t.Errorf("the gap starts at offset %d", l.GapStart(ceiling))
+		}
+	})
+}
+
 // The next leader may have records of the previous epoch at those offsets.
 func TestARejectedBatchOpensNoGap(t *testing.T) {
 	withGaps(t, func(t *testing.T, d *disk, l *Log, ceiling int64) {

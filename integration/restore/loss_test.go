@@ -79,6 +79,26 @@ func TestRestoreGivesReaderWithStoredOffsetAllNewRecords(t *testing.T) {
 	}
 }
 
+// A marker takes the log end offset, so it can lie between the start of the leader epoch and the skipped offsets.
+func TestRestoreListsLostMarkersBeforeSkippedOffsets(t *testing.T) {
+	settings := slices.Concat(testbed.SmallInternalTopics, []string{"firn.backup.interval.ms=0"})
+	testbed.InScenario(t, 105, settings, func(s *testbed.Scenario) {
+		end := withUnuploadedRecords(s)
+		s.LoseDisks()
+		ceiling := endOf(t, s.Restore(firn.RestoreOptions{}), "events").NextOffset
+		raw := s.RawTransactions("empty")
+		producer := raw.Begin(4, -1, -1)
+		s.ExpectCode("add the partition", raw.Add(3, producer.ProducerID, producer.ProducerEpoch, "events"), nil)
+		s.ExpectCode("abort", raw.End(3, producer.ProducerID, producer.ProducerEpoch, false).ErrorCode, nil)
+		s.WaitUntil("the marker is written", func() bool { return s.OffsetAt("events", testbed.Latest) == end+1 })
+		s.ProduceTimed("events", 500, 20) // too few for an upload
+		s.AwaitCheckpoint()
+		s.LoseDisks()
+		testbed.ExpectEqual(t, "the lost offsets", endOf(t, s.Restore(firn.RestoreOptions{}), "events").Lost,
+			[]firn.RestoreRange{{Start: end, End: end + 1}, {Start: ceiling, End: ceiling + 20}})
+	})
+}
+
 // The earlier runs have written their checkpoints, but nobody may have seen their reports.
 func TestRestoreRepeatedOnNewDisksListsSameLoss(t *testing.T) {
 	testbed.InScenario(t, 107, withoutBackup, func(s *testbed.Scenario) { // the active segment is lost

@@ -142,7 +142,6 @@ func ofRestores() []Exemption {
 		{"rewound-groups", guarantee, "--rewind-groups moves committed offsets behind the restore point"},
 		{"inexact-transaction", limit, "without an exact restore point, a transaction may be partial"},
 		{"jobs-not-exact", limit, "without an exact restore point, a job may skip input"},
-		{"marker-before-gap", openDefect, "the list of lost offsets omits transaction markers just before skipped offsets"},
 		{"unknown-report-time", guarantee, "the report says that it does not know which offsets are lost"},
 		{"clock-step", unknown, "the list of lost offsets is not checked after a clock was wrong"},
 		{"lost-checkpoint", unknown, "no restore is tried while a fault has left the bucket without a checkpoint"},

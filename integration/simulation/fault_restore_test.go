@@ -204,8 +204,7 @@ func (e *episode) expectLossListed(h *history, p firn.RestoredPartition) {
 			e.excuse("lost-before-restore", h.lost(f.offset, f.at)) {
 			continue
 		}
-		if !slices.ContainsFunc(p.Lost, func(r firn.RestoreRange) bool { return r.Start <= f.offset && f.offset < r.End }) &&
-			!e.excuse("marker-before-gap", h.onlyMarkersUntilGap(f.offset)) {
+		if !slices.ContainsFunc(p.Lost, func(r firn.RestoreRange) bool { return r.Start <= f.offset && f.offset < r.End }) {
 			e.failf("offset %d of %v was %s at %v, and the restore does not list it as lost: %+v", f.offset, h.name, f.how,
 				f.noted.UTC(), p)
 		}

@@ -30,13 +30,6 @@ func (h *history) endsGap(offset int64) bool {
 	return slices.ContainsFunc(h.gaps, func(g gap) bool { return g.to == offset })
 }
 
-// onlyMarkersUntilGap reports whether a gap follows an offset, with nothing but transaction markers from there to it.
-func (h *history) onlyMarkersUntilGap(offset int64) bool {
-	return slices.ContainsFunc(h.gaps, func(g gap) bool {
-		return offset < g.to && !slices.ContainsFunc(h.factsIn(offset, g.to), func(f *fact) bool { return !f.control })
-	})
-}
-
 // sampleGaps takes the end offset of a replica.
 func (h *history) sampleGaps(end int64) {
 	for i, g := range h.gaps {

@@ -32,21 +32,21 @@ const (
 // in the given leader epoch. It must not block on disk I/O.
 type Logs func(tp kafka.TopicIDPartition, epoch kafka.LeaderEpoch) (highWatermark, end int64, leads bool)
 
-// EpochStart returns the start offset of the leader epoch that contains offset in this broker's log, or 0 if it is
-// unknown.
-type EpochStart func(tp kafka.TopicIDPartition, offset int64) int64
+// GapStart returns the first offset that this broker's log has skipped to reach a ceiling, or 0 if it is unknown. It
+// may read the log, so it is called once for each gap.
+type GapStart func(tp kafka.TopicIDPartition, ceiling int64) int64
 
 // SetLogs enables high watermark reports for the tiered partitions that this broker leads. Call it before Run.
-func (w *Writer) SetLogs(logs Logs, epochStart EpochStart) {
-	w.progress.logs, w.progress.epochStart = logs, epochStart
+func (w *Writer) SetLogs(logs Logs, findGap GapStart) {
+	w.progress.logs, w.progress.findGap = logs, findGap
 }
 
 // progress tracks the offsets and produce rates of the tiered partitions that this broker leads.
 type progress struct {
-	logs       Logs
-	epochStart EpochStart
+	logs    Logs
+	findGap GapStart
 
-	mu        sync.Mutex // guards the fields below; held while calling logs and epochStart
+	mu        sync.Mutex // guards the fields below; held while calling logs and findGap
 	led       map[kafka.TopicIDPartition]*ledLog
 	sampledAt time.Time
 	samples   int64
@@ -161,14 +161,13 @@ func (w *Writer) sampleLogs(all bool) (marks []mark) {
 	return marks
 }
 
-// gapStart returns the first offset that a log skipped to reach its ceiling, or 0, and caches the result. That offset
-// is the start of the leader epoch of the first batch after the gap.
+// gapStart returns the first offset that a log skipped to reach its ceiling, or 0, and caches the result.
 func (p *progress) gapStart(tp kafka.TopicIDPartition, l *ledLog) int64 {
 	if l.ceiling == 0 || l.end <= l.ceiling || l.linked {
 		return 0
 	}
 	if l.gapEnd != l.ceiling {
-		l.gapStart, l.gapEnd = p.epochStart(tp, l.ceiling), l.ceiling
+		l.gapStart, l.gapEnd = p.findGap(tp, l.ceiling), l.ceiling
 	}
 	return l.gapStart
 }
