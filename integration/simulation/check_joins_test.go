@@ -6,12 +6,15 @@ import (
 	"slices"
 	"time"
 
+	"github.com/firnlog/firn"
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// departures are the followers that have left the ISR of a partition in its current leader epoch.
+// departures are the followers that have left the ISR of a partition in its current leader epoch, since the leader has
+// started. A restarted leader may keep its epoch, but does not know of the fetches that it has served before.
 type departures struct {
 	previous placed
+	leader   *firn.Node
 	end      int64 // of the leader's log in the previous sample
 	left     map[kafka.BrokerID]departure
 }
@@ -28,8 +31,8 @@ func joinsByFetching(a *actor) {
 		for _, p := range s.partitions {
 			leader, led := p.leader()
 			d := known.of(p.placed)
-			if !led || d.previous.Partition == nil || d.previous.Epoch != p.Epoch {
-				*d = departures{previous: p.placed}
+			if !led || d.previous.Partition == nil || d.previous.Epoch != p.Epoch || d.leader != leader.process {
+				*d = departures{previous: p.placed, leader: leader.process}
 				continue
 			}
 			// An append may come between a departure and its sample, when the leader has already asked for the return.

@@ -18,6 +18,8 @@ const (
 	TwoMinimums = false
 	// StaleISR admits a broker to the ISR based on its state before its last restart (KIP-903).
 	StaleISR = false
+	// JoinWithoutFetch admits a follower to the ISR that has the committed records, but has stopped fetching.
+	JoinWithoutFetch = false
 	// ShareEarlyResponse makes a leader confirm the acknowledgements of a share group before they are committed.
 	ShareEarlyResponse = false
 	// ShareNoFence makes a coordinator accept the share state of a leader that has been replaced.

@@ -19,6 +19,7 @@ var (
 	EpochTwice                  = chosen == "epoch-twice"
 	TwoMinimums                 = chosen == "two-minimums"
 	StaleISR                    = chosen == "stale-isr"
+	JoinWithoutFetch            = chosen == "join-without-fetch"
 	ShareEarlyResponse          = chosen == "share-early-response"
 	ShareNoFence                = chosen == "share-no-fence"
 	ExpireEarly                 = chosen == "expire-early"

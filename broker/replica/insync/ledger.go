@@ -216,5 +216,5 @@ func (l *Ledger) lags(f *follower, now time.Time) bool {
 // fetch session does not report idle partitions.
 func (l *Ledger) joins(f *follower, now time.Time) bool {
 	fetching := f.end >= l.end || now.Sub(f.fetched) <= l.lagMax && now.Sub(f.appended) <= l.lagMax
-	return fetching && l.admissible(f) && f.end >= l.committed && f.end >= l.begin
+	return (fetching || breakage.JoinWithoutFetch) && l.admissible(f) && f.end >= l.committed && f.end >= l.begin
 }

@@ -33,6 +33,7 @@ func breakages() map[string]breakage {
 		"epoch-twice":                  {"one-leader-per-epoch", "has led in that epoch", "", ""},
 		"two-minimums":                 {"committed-everywhere", "but relies on", "", ""},
 		"stale-isr":                    {"committed-everywhere", "but relies on", "replica-pair", ""},
+		"join-without-fetch":           {"joins-by-fetching", "without a fetch", "writers,acks-1,cut-line", ""},
 		"leak-memory":                  {"bounded-resources", "the heap has", "", ""},
 		"share-early-response":         {"", "is delivered again", "share-group", ""},
 		"share-no-fence":               {"", "is delivered again", "unaware-leader", ""},
