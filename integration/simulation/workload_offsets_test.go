@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/firnlog/firn/internal/kafka"
 )
 
 // offsetCommits commits rising offsets for a group without members. An offset that was acknowledged never goes back.
@@ -65,10 +67,19 @@ func (c *committer) check(a *actor, admin *kadm.Client) error {
 	offset, err := fetchOffset(a, admin, committerGroup)
 	a.sampleReplicas()
 	if err == nil && (offset < c.acknowledged && !a.hadStaleLeader(offsetsTopic, asked) || offset > c.sent) {
-		a.suspectGroup(committerGroup, c.asked, "offset %d was committed, %d perhaps, and %d is fetched",
-			c.acknowledged, c.sent, offset)
+		topic, at, behind := a.sharedTopics()[0], c.asked, offset < c.acknowledged
+		a.suspectUnless("lost-group-state", func() bool {
+			return a.model.lostState(offsetsTopic, committerGroup, at) || behind && a.wasCapped(topic, offset, at)
+		}, "offset %d was committed, %d perhaps, and %d is fetched", c.acknowledged, c.sent, offset)
 	}
 	return err
+}
+
+// wasCapped reports whether a loss after a time has made the first partition of a topic end at a committed offset. It
+// needs the model's mutex.
+func (a *actor) wasCapped(t *topic, offset int64, since time.Time) bool {
+	h := a.model.historyByID[kafka.TopicIDPartition{ID: kafka.TopicID(t.id)}]
+	return a.excuse("capped-offset", h != nil && h.lost(offset, since) && (offset == 0 || !h.lost(offset-1, since)))
 }
 
 // fetchOffset returns a group's stable offset for the first shared partition, or −1 if it has none.

@@ -11,8 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/firnlog/firn/internal/kafka"
 )
 
 // transactions has two producers write transactions over the shared partitions. The ledger checks their atomicity.
@@ -181,14 +179,10 @@ func (t *transactor) checkOffset(a *actor) {
 	topic := a.sharedTopics()[0]
 	a.model.mu.Lock()
 	defer a.model.mu.Unlock()
-	capped := func(since time.Time) bool {
-		h := a.model.historyByID[kafka.TopicIDPartition{ID: kafka.TopicID(topic.id)}]
-		return h != nil && h.lost(offset, since) && (offset == 0 || !h.lost(offset-1, since))
-	}
 	for _, number := range t.offsets {
 		txn := t.history[number]
 		if int64(number) >= offset && !a.excuse("lost-group-state", a.model.lostState(offsetsTopic, t.id, txn.begun)) &&
-			!a.excuse("capped-offset", capped(txn.begun)) {
+			!a.wasCapped(topic, offset, txn.begun) {
 			txn.decide(a, int64(number) == offset, fmt.Sprintf("its group has offset %d", offset))
 		}
 	}

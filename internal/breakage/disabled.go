@@ -70,6 +70,8 @@ const (
 	// RecoveryKeepsOutdated makes a quorum recovery keep the surviving controller's outdated ACLs and topics, and reuse
 	// schema ids that the lost nodes may have assigned.
 	RecoveryKeepsOutdated = false
+	// RecoveryResetsOffsets makes a quorum recovery move all committed offsets back to 0.
+	RecoveryResetsOffsets = false
 	// ServeUnchecked makes a log serve sealed segments without checking them for corruption.
 	ServeUnchecked = false
 	// NoLocalRepair makes a replica keep a corrupt segment although another copy is intact.

@@ -44,6 +44,7 @@ var (
 	RestoreForgetsDeletions     = chosen == "restore-forgets-deletions"
 	ImportTrustsPosition        = chosen == "import-trusts-position"
 	RecoveryKeepsOutdated       = chosen == "recovery-keeps-outdated"
+	RecoveryResetsOffsets       = chosen == "recovery-resets-offsets"
 	ServeUnchecked              = chosen == "serve-unchecked"
 	NoLocalRepair               = chosen == "no-local-repair"
 	NoObjectRepair              = chosen == "no-object-repair"

@@ -4,6 +4,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/firnlog/firn/internal/breakage"
 	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
@@ -67,6 +68,9 @@ func (c *recovery) capOffsets(topic *plan.Topic, ends []int64) error {
 		for i := range min(len(before.Partitions), len(topic.Partitions)) {
 			ends[i] = topic.Partitions[i].Epochs.Clamp(before.Partitions[i].Epoch, ends[i])
 		}
+	}
+	if breakage.RecoveryResetsOffsets {
+		clear(ends)
 	}
 	if slices.Min(ends) == math.MaxInt64 {
 		return nil

@@ -78,6 +78,7 @@ func breakages() map[string]breakage {
 		"serve-unchecked":         {"", "has served the batch", "intact-copies,rotten-segments", ""},
 		"no-local-repair":         {"intact-copies", "are repaired", "tiered-storage", ""},
 		"no-object-repair":        {"", "still has", "intact-copies,rotten-objects", ""},
+		"recovery-resets-offsets": {"offset-commits", "is fetched", "quorum-recovery,writers", ""},
 		"retention-trusts-upload": {"intact-copies", "has deleted the last copy", "tiered-storage", ""},
 		"no-shard-repair":         {"rotten-shards", "the newest checkpoint can be read", "", ""},
 		"gc-keeps-indexes": {
