@@ -44,6 +44,9 @@ func (a *actor) awaitWhole() (s *sample) {
 				if r.AwaitsEpochs() {
 					return fmt.Errorf("%v waits for the leader epochs of %v", r, p.placed)
 				}
+				if p.Tier != nil && r.LogStart < min(p.Tier.Start, r.LocalStart) {
+					return fmt.Errorf("%v has not followed the start of %v", r, p.placed)
+				}
 				sameStart := r.LogStart == leader.LogStart ||
 					a.excuse("former-leader-retention", p.Tier == nil && r.LogStart > leader.LogStart)
 				sameStable := r.LastStable == max(leader.LastStable, r.LogStart)
