@@ -23,6 +23,7 @@ func lostCheckpoint(e *episode) {
 	}
 	e.tracef("the bucket loses %s", lost)
 	e.faults.checkpointLost.Store(true)
+	e.faults.objects.byKey.Store(lost, defect{}) // a verification reports it until the controller has replaced it
 	e.must("delete the newest checkpoint", e.bucket.Delete(ctx, lost))
 	e.persist("the bucket has a newer checkpoint", func() error {
 		time.Sleep(e.session)
