@@ -134,7 +134,7 @@ func readTree(bucket objectstore.Bucket, tree *manifest.Tree, from int64) (logCo
 			if entry.BaseOffset > covered || count > 0 && entry.BaseOffset < covered {
 				return c, fmt.Errorf("the manifest continues after offset %d with %s", covered, key)
 			}
-			if err := c.addObject(bucket, key, entry); err != nil {
+			if err := c.addEntry(bucket, tree.Key(item), entry); err != nil {
 				return c, fmt.Errorf("object %s: %w", key, err)
 			}
 			covered, count = entry.EndOffset, count+1
@@ -145,6 +145,31 @@ func readTree(bucket objectstore.Bucket, tree *manifest.Tree, from int64) (logCo
 			tree.Count, tree.End)
 	}
 	return c, nil
+}
+
+// addEntry reads the offsets of a placeholder from the object that it keeps, which is intact in the checkers' bucket.
+func (c *logCopy) addEntry(bucket objectstore.Bucket, key segment.Key, entry command.SegmentEntry) error {
+	if !entry.Summary().IsPlaceholder() {
+		return c.addObject(bucket, key.String(), entry)
+	}
+	original, size, err := manifest.FindOriginal(context.Background(), bucket, key)
+	if err != nil || size < 0 {
+		return cmp.Or(err, fmt.Errorf("the bucket lacks %s", manifest.OriginalName(key)))
+	}
+	kept := logCopy{where: c.where, start: max(c.start, entry.BaseOffset), end: entry.EndOffset}
+	entry.ObjectBytes = size
+	if err := kept.addObject(bucket, original.String(), entry); err != nil {
+		return err
+	}
+	c.batches = append(c.batches, slices.DeleteFunc(kept.batches, func(b record.Batch) bool {
+		return b.BaseOffset() >= kept.end
+	})...)
+	for i, aborted := range kept.aborted {
+		if aborted.FirstOffset < kept.end && aborted.LastOffset >= kept.start {
+			c.aborted, c.abortedWithin = append(c.aborted, aborted), append(c.abortedWithin, kept.abortedWithin[i])
+		}
+	}
+	return nil
 }
 
 func (c *logCopy) addObject(bucket objectstore.Bucket, key string, entry command.SegmentEntry) error {
