@@ -170,7 +170,7 @@ func (r *restorePoint) takeEnds(report *firn.RestoreReport) {
 // takeVerdict notes the exceptions of a restore, and fails the run if nothing explains them. r may be nil.
 func (r *restorePoint) takeVerdict(a *actor, report *firn.RestoreReport) {
 	verdict := report.Backup
-	if (r == nil) != (verdict == nil) {
+	if (r == nil) != (verdict == nil) && (r != nil || !a.repeatsVerdict(report)) {
 		a.failf("the bucket has a restore point: %t, and the restore reports %+v", r != nil, verdict)
 	}
 	if r == nil {
@@ -192,6 +192,16 @@ func (r *restorePoint) takeVerdict(a *actor, report *firn.RestoreReport) {
 	} else {
 		a.reach(restoreInexact, 1)
 	}
+}
+
+// repeatsVerdict reports whether a restore has taken the checkpoint that an earlier one has written, and says the same
+// about the restore point. The cluster in between has written no checkpoint, so it is back at that point.
+func (a *actor) repeatsVerdict(report *firn.RestoreReport) bool {
+	stored, _ := a.faults.verdicts.Load(report.CheckpointKey)
+	earlier, _ := stored.(*firn.RestoredBackup)
+	now := report.Backup
+	return earlier != nil && now.PointAt == earlier.PointAt && now.Exact == earlier.Exact &&
+		len(now.Inexact) == len(earlier.Inexact) && len(now.Damaged) == 0
 }
 
 // takeExceptions notes the partitions that a restore names. It gives the id of a topic that its checkpoint lacks.

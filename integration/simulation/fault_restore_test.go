@@ -44,17 +44,17 @@ func restoreFault(e *episode) {
 	e.must("read the last checkpoint", err)
 	images, since := e.model.imagesFrom(saved.Root.Index)
 	point := e.restorePointIn(e.bucket, old.image.ClusterID)
-	var planned *firn.RestoreReport
+	planned := e.planRestore(first)
 	if point != nil {
-		planned = e.planRestore(first)
 		point.takeEnds(planned)
 	}
 	report := e.restoreOn(first, point.consent())
-	if e.excuse("repeated-restore", point != nil && report.From != planned.From) {
+	if e.excuse("repeated-restore", planned.Backup != nil && report.From != planned.From) {
 		// A killed attempt wrote its checkpoint and lost its disks. The last attempt has restored that cluster, which has
 		// no backup of its own, but must have all that the dry run promised.
-		point.takeVerdict(e.actor, planned)
-		point.rewound = report.GroupsRewound
+		if point.takeVerdict(e.actor, planned); point != nil {
+			point.rewound = report.GroupsRewound
+		}
 	} else {
 		point.takeVerdict(e.actor, report)
 	}
@@ -144,6 +144,7 @@ func (e *episode) cutLogs(saved *checkpoint.Checkpoint, report *firn.RestoreRepo
 	e.must("parse the id of the restored cluster", err)
 	restored, err := checkpoint.Read(e.ended, e.bucket, successor)
 	e.must("read the checkpoint of the restored cluster", err)
+	e.faults.verdicts.Store(restored.Root.Key(), report.Backup)
 	reported := map[string]firn.RestoredPartition{}
 	for _, t := range slices.Concat(report.Topics, report.DeletedTopics) {
 		for _, p := range t.Partitions {

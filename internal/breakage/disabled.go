@@ -63,6 +63,8 @@ const (
 	RestoreOmitsLostOffset = false
 	// RestoreTakesNewest makes a restore take the newest checkpoint and restore point without checking their segments.
 	RestoreTakesNewest = false
+	// RestoreIgnoresPoint makes a restore use no restore point, although the bucket has one.
+	RestoreIgnoresPoint = false
 	// RestoreForgetsDeletions makes a restored cluster keep the objects of the topics that the old one had deleted.
 	RestoreForgetsDeletions = false
 	// ImportTrustsPosition makes an import continue at its stored position without checking it against the log.

@@ -41,6 +41,7 @@ var (
 	ElectionIgnoresBackup       = chosen == "election-ignores-backup"
 	RestoreOmitsLostOffset      = chosen == "restore-omits-lost-offset"
 	RestoreTakesNewest          = chosen == "restore-takes-newest"
+	RestoreIgnoresPoint         = chosen == "restore-ignores-point"
 	RestoreForgetsDeletions     = chosen == "restore-forgets-deletions"
 	ImportTrustsPosition        = chosen == "import-trusts-position"
 	RecoveryKeepsOutdated       = chosen == "recovery-keeps-outdated"

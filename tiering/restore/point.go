@@ -60,7 +60,7 @@ func (s *search) choosePoint(ctx context.Context, p *planner) (*Backup, error) {
 	if err == nil && choice.Point == nil {
 		choice, err = s.findPoint(ctx, gaps)
 	}
-	if err != nil || choice.Point == nil && len(choice.Damaged) == 0 {
+	if err != nil || choice.Point == nil && len(choice.Damaged) == 0 || breakage.RestoreIgnoresPoint {
 		return nil, err
 	}
 	b := &Backup{Point: choice.Point, Passed: choice.Passed, Damaged: choice.Damaged}

@@ -65,6 +65,7 @@ func breakages() map[string]breakage {
 		"restore-reuses-offsets":   {"", "and is now", "restore", ""},
 		"election-ignores-backup":  {"lost-only-replica", "has lost records of the backup", "", ""},
 		"restore-takes-newest":     {"lagging-copies", "without consent", "", ""},
+		"restore-ignores-point":    {"restore-points", "the bucket has a restore point", "", ""},
 		"restore-omits-lost-offset": {
 			"", "does not list it as lost", "restore", "",
 		},
