@@ -86,6 +86,18 @@ func (h *history) expect(options restore.Options, want string) *restore.Plan {
 	return plan
 }
 
+// Only the newest segment says that the log starts within the manifest object.
+func TestChoiceGoesBackBeforeALateManifestObjectThatHasTheLogStart(t *testing.T) {
+	withHistory(t, func(t *testing.T, h *history) {
+		reference := h.seal(h.events, 0, h.items[h.tp][:2]...)
+		h.items[h.tp] = append([]command.Item{reference}, h.items[h.tp][2:]...)
+		h.checkpointAfter(time.Second)
+		h.upload(h.events, 0, 30, 40, func(tail *segment.Tail) { tail.LogStartOffset = 10 })
+		h.lose(segment.KeyOfItem(old, h.tp, reference).String())
+		h.expect(restore.Options{}, "0s: [10, 40), unreadable [], passed 1")
+	})
+}
+
 func TestChoiceGoesBackBeforeALateObject(t *testing.T) {
 	for kind, change := range map[string]func(h *history) (late string){
 		"uploaded": (*history).add,

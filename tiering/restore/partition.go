@@ -93,7 +93,7 @@ func (p *planner) addPartition(ctx context.Context, topic *Topic, index int32, f
 	to.Segments, to.Bytes, to.EndEpoch = from.Segments, from.Bytes, kafka.NoLeaderEpoch
 	to.Start, to.CheckpointEnd, to.End = from.Start, from.End, max(from.End, from.LaterStart)
 	to.Watermark, to.PendingCeiling = from.Watermark, from.Ceiling
-	if err := p.cut(ctx, tp, to, from.LaterStart); err != nil {
+	if err := p.cut(ctx, topic, tp, to, from.LaterStart); err != nil {
 		return err
 	}
 	edge := checkpoint.Edge{
@@ -131,7 +131,7 @@ func (p *planner) addPartition(ctx context.Context, topic *Topic, index int32, f
 	}
 	if last != nil {
 		to.take(forward, len(topic.Origins)-1)
-		if err := p.cut(ctx, tp, to, forward.Start); err != nil {
+		if err := p.cut(ctx, topic, tp, to, forward.Start); err != nil {
 			return err
 		}
 	} else if last, err = p.neededTail(ctx, topic, tp, to); err != nil {
@@ -192,7 +192,7 @@ func (p *Partition) take(forward *checkpoint.Forward, origin int) {
 
 // cut advances the log start offset to start, which the newest segment records, and drops the manifest items below it.
 // The dropped objects are not recorded as garbage, so verification has to find them.
-func (p *planner) cut(ctx context.Context, tp kafka.TopicIDPartition, to *Partition, start int64) error {
+func (p *planner) cut(ctx context.Context, topic *Topic, tp kafka.TopicIDPartition, to *Partition, start int64) error {
 	if start <= to.Start {
 		return nil
 	}
@@ -220,8 +220,9 @@ func (p *planner) cut(ctx context.Context, tp kafka.TopicIDPartition, to *Partit
 		// For example, the manifest object has expired too, and was deleted with no later checkpoint to record that.
 		if isUnreadable(err) {
 			to.Damaged = append(to.Damaged, fmt.Sprintf("offsets %d–%d are not restored: %v", start, s.EndOffset, err))
-			to.Incomplete = true
-			return p.cut(ctx, tp, to, s.EndOffset)
+			key := segment.KeyOfItem(topic.Origins[s.Origin()], tp, reference)
+			to.Incomplete, to.defects = true, append(to.defects, defect{key: key}) // an older checkpoint may do without it
+			return p.cut(ctx, topic, tp, to, s.EndOffset)
 		}
 		if err != nil {
 			return err
