@@ -3,7 +3,9 @@ package tiering_test
 import (
 	"context"
 	"io"
+	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -21,6 +23,8 @@ const putDelay = 10 * time.Second
 // slowPuts is a bucket whose Put takes putDelay. It records how many were in flight at most, and their flows.
 type slowPuts struct {
 	objectstore.Bucket
+	segments atomic.Int64 // the number of Puts of segments
+	down     atomic.Bool  // a Put lasts until it is canceled
 
 	mu             sync.Mutex // guards the fields below
 	inFlight, most int
@@ -28,6 +32,13 @@ type slowPuts struct {
 }
 
 func (s *slowPuts) Put(ctx context.Context, key string, body io.ReaderAt, size int64, o objectstore.PutOptions) error {
+	if strings.Contains(key, "/seg/") {
+		s.segments.Add(1)
+	}
+	if s.down.Load() {
+		<-ctx.Done()
+		return ctx.Err()
+	}
 	s.mu.Lock()
 	s.inFlight++
 	s.most = max(s.most, s.inFlight)
@@ -106,6 +117,29 @@ func TestTheBacklogOfADeletedTopicIsUploadedInFewRoundTrips(t *testing.T) {
 		}
 		if most, _, _ := puts.usage(); most != 40 {
 			t.Errorf("%d uploads at a time, want 40", most)
+		}
+		b.close()
+	})
+}
+
+// Each upload leaves its id in the metadata until the bucket is back. None of these lasts until its deadline.
+func TestUploadsThatAreCanceledInAnOutageTakeNoMoreIDs(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		b, puts := withSlowPuts(t, 0)
+		sealed(b, 30)
+		puts.down.Store(true)
+		b.propose(pause("false"))
+		for range 5 {
+			b.sleep(time.Second)
+			b.propose(bump)
+		}
+		if count := puts.segments.Load(); count != 30 {
+			t.Errorf("30 segments have taken %d ids", count)
+		}
+		puts.down.Store(false)
+		b.sleep(time.Hour)
+		if got := b.tierState(); got.Segments != 30 {
+			t.Errorf("%+v, %q", got, b.failures())
 		}
 		b.close()
 	})

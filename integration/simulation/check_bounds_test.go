@@ -71,7 +71,7 @@ func (c *retryCounter) reset() {
 }
 
 func (c *retryCounter) noteFailure(key segment.Key) {
-	// docs/internals/tiered-storage.md allows eight failures in a row. As many again are for uploads that are cancelled and restarted.
+	// docs/internals/tiered-storage.md allows eight failures in a row. As many again are for concurrent uploads.
 	const inARow = 8
 	id := key.UploadID
 	key.UploadID = kafka.UUID{}

@@ -182,9 +182,7 @@ func (t *Task) uploadOnce(ctx context.Context, log *storage.Log, job Job, waitin
 		err = abandon(held, err)
 		held = nil
 	}
-	if !errors.Is(err, errMoved) && !errors.Is(err, errFenced) {
-		t.uploader.noteResult(ctx, err)
-	}
+	t.uploader.noteResult(err)
 	return uploaded{entry, held}, err
 }
 

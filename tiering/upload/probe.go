@@ -2,7 +2,6 @@ package upload
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"hash/crc32"
 	"strings"
@@ -19,13 +18,12 @@ const (
 	probeTimeout = 30 * time.Second
 )
 
-// noteResult updates the count of consecutive failed uploads. A canceled upload is not counted, because it is no
-// evidence about the bucket.
-func (u *Uploader) noteResult(ctx context.Context, err error) {
-	switch {
-	case err == nil:
+// noteResult updates the count of consecutive failed uploads. A canceled upload counts too: it leaves its id in the
+// metadata, and a moving log start offset can cancel every upload of an outage before its deadline.
+func (u *Uploader) noteResult(err error) {
+	if err == nil {
 		u.failures.Store(0)
-	case !errors.Is(ctx.Err(), context.Canceled):
+	} else {
 		u.failures.Add(1)
 	}
 }

@@ -78,7 +78,7 @@ func (t *Task) seal(ctx context.Context, log *storage.Log, tier image.TierState,
 	}, t.partition.Name.Topic, t.origin(), run)
 	key := segment.KeyOfItem(t.options.ClusterID, t.partition.ID, reference).String()
 	err = t.uploader.putSealed(ctx, key, data, reference.Checksum)
-	t.uploader.noteResult(ctx, err)
+	t.uploader.noteResult(err)
 	if err != nil {
 		return tier, err
 	}
