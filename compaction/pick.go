@@ -1,6 +1,10 @@
 package compaction
 
-import "math"
+import (
+	"math"
+
+	"github.com/firnlog/firn/internal/breakage"
+)
 
 // assessment describes how much of a log can be cleaned, and how urgently.
 type assessment struct {
@@ -53,10 +57,9 @@ func assess(state LogState, now int64) assessment {
 	}
 	// DeleteRecords or a full key map can leave the first dirty offset within a segment. A pass works on whole segments,
 	// so if that one may not be cleaned, a pass for due tombstones must end before it.
-	for _, s := range state.Segments {
-		if a.EndOffset == a.StartOffset && s.BaseOffset < a.StartOffset && a.StartOffset < s.EndOffset {
-			a.StartOffset, a.EndOffset = s.BaseOffset, s.BaseOffset
-		}
+	if a.EndOffset == a.StartOffset && !breakage.CompactPastStable {
+		a.StartOffset = baseOffsetOf(state.Segments, a.StartOffset)
+		a.EndOffset = a.StartOffset
 	}
 	if due := now - max(0, state.Settings.MaxLagMs); earliest < due {
 		a.DelayMs = due - earliest
@@ -69,6 +72,16 @@ func assess(state LogState, now int64) assessment {
 		a.SomeLeft, a.AllLeft = begins || left.FirstDue <= now, rests && (begins || left.LastDue <= now)
 	}
 	return a
+}
+
+// baseOffsetOf returns the base offset of the segment that has an offset, or that offset if none does.
+func baseOffsetOf(segments []Segment, offset int64) int64 {
+	for _, s := range segments {
+		if s.BaseOffset < offset && offset < s.EndOffset {
+			return s.BaseOffset
+		}
+	}
+	return offset
 }
 
 // Ratio returns the dirty ratio, from 0 to 1: cleanable bytes divided by the sum of clean and cleanable bytes.

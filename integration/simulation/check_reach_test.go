@@ -90,6 +90,9 @@ func rarePaths() []rarePath {
 		}},
 
 		{name: snapshotInstalled},
+		{name: openCompactedLocally},
+		{name: openCompactedRemote},
+		{name: openInStartSegment},
 		{name: deadReplacedInTime},
 		{name: silentReplacedInTime},
 		{name: allowedLoss},
@@ -189,6 +192,7 @@ const (
 
 // countRarePaths puts the count of each rare path into the result of the run.
 func countRarePaths(a *actor) {
+	countOpenCompactions(a)
 	paths := rarePaths()
 	a.onLog = append(a.onLog, func(_ *node, record slog.Record) {
 		for _, path := range paths {

@@ -149,14 +149,17 @@ const modelKey = "key/"
 // newRecord returns a record that differs from all others, and tells the ledger that it is about to be sent. Most keys
 // come again soon, and some late or never, so that compaction leaves old records between its gaps.
 func (p *partition) newRecord(a *actor, from origin) (*kgo.Record, *write) {
+	key := fmt.Sprint(modelKey, a.random.IntN(oneOf(a.random, 2, 2, 2, 2, 8, 8, 8, 100)))
+	return p.newRecordOf(a, from, key, a.random.IntN(10) == 0)
+}
+
+// newRecordOf is newRecord for a given key, which starts with modelKey.
+func (p *partition) newRecordOf(a *actor, from origin, key string, tombstone bool) (*kgo.Record, *write) {
 	p.model.mu.Lock()
 	defer p.model.mu.Unlock()
 	number := len(p.writes)
-	r := &kgo.Record{
-		Topic: p.topic.name, Partition: p.number, Timestamp: time.Now(),
-		Key: fmt.Append(nil, modelKey, a.random.IntN(oneOf(a.random, 2, 2, 2, 2, 8, 8, 8, 100))),
-	}
-	if a.random.IntN(10) > 0 {
+	r := &kgo.Record{Topic: p.topic.name, Partition: p.number, Timestamp: time.Now(), Key: []byte(key)}
+	if !tombstone {
 		r.Value = fmt.Appendf(nil, "%s %d%s", a.name, number, strings.Repeat(".", p.topic.padding))
 	}
 	for p.writes[contentOf(r)] != nil { // tombstones differ only in their timestamps

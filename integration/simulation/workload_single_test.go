@@ -36,11 +36,19 @@ func writeWithoutRetries(a *actor, acks kgo.Acks) {
 
 // produce sends one record once, and tells the ledger what the response proves.
 func (c *rawClient) produce(a *actor, p *partition, acksAll bool) error {
+	if _, err := c.route(p); err != nil {
+		return err
+	}
+	r, w := p.newRecord(a, origin{once: true})
+	return c.send(a, p, r, w, acksAll)
+}
+
+// send is produce for a given record. It sets the record's offset.
+func (c *rawClient) send(a *actor, p *partition, r *kgo.Record, w *write, acksAll bool) error {
 	route, err := c.route(p)
 	if err != nil {
 		return err
 	}
-	r, w := p.newRecord(a, origin{once: true})
 	batch := record.NewBuilder(record.PlainProducer())
 	batch.Append(w.timestamp, r.Key, r.Value)
 	if r.Offset, err = c.sendBatch(a, p, route.Leader, batch.Build()); err != nil || !acksAll {

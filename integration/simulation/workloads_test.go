@@ -25,6 +25,7 @@ func workloads() []part {
 		{name: "streams-group", chance: 0.2, begin: streamsGroup},
 		{name: "alter-topics", chance: 0.6, begin: alterTopics},
 		{name: "delete-records", chance: 0.25, begin: deleteRecords},
+		{name: "open-keys", chance: 0.6, needs: []string{"compaction", "transactions"}, begin: openKeys},
 		{name: "undo-records", chance: 0.5, needs: []string{"tiered-storage"}, begin: undoRecords},
 		{name: "read-replica", chance: 0.2, needs: []string{"tiered-storage"}, begin: readReplica},
 		{name: "tables", chance: 0.2, begin: tables},

@@ -38,6 +38,9 @@ const (
 	LastUploadStalls = false
 	// NoLastUpload makes a broker report the last upload of a deleted topic as done without uploading anything.
 	NoLastUpload = false
+	// CompactPastStable makes a pass for tombstones clean the whole segment in which DeleteRecords has left the first
+	// dirty offset, even if a transaction is open in it.
+	CompactPastStable = false
 	// PackForgetsAborted makes `firn tier pack` drop the aborted transactions of an object.
 	PackForgetsAborted = false
 	// EraseKeepsLocal makes a follower confirm an erasure without deleting its local segments.

@@ -29,6 +29,7 @@ var (
 	CompactionForgetsProducer   = chosen == "compaction-forgets-producer"
 	LastUploadStalls            = chosen == "last-upload-stalls"
 	NoLastUpload                = chosen == "no-last-upload"
+	CompactPastStable           = chosen == "compact-past-stable"
 	PackForgetsAborted          = chosen == "pack-forgets-aborted"
 	EraseKeepsLocal             = chosen == "erase-keeps-local"
 	EraseWholeBatch             = chosen == "erase-whole-batch"

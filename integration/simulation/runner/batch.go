@@ -66,6 +66,7 @@ type summary struct {
 	slowest         outcome
 	failed          []outcome
 	reached         map[string]int
+	reachedSeeds    map[string]int
 	excused         map[string]int // by exemption: how often it has applied
 	excusedSeeds    map[string]int // by exemption: in how many seeds
 	coverage        coverage
@@ -73,7 +74,8 @@ type summary struct {
 
 func (b batch) run() error {
 	sum := summary{
-		reached: map[string]int{}, excused: map[string]int{}, excusedSeeds: map[string]int{}, coverage: coverage{},
+		reached: map[string]int{}, reachedSeeds: map[string]int{},
+		excused: map[string]int{}, excusedSeeds: map[string]int{}, coverage: coverage{},
 	}
 	err := b.each(b.runSeed, func(found outcome) bool {
 		sum.add(found)
@@ -96,7 +98,7 @@ func (b batch) run() error {
 	fmt.Fprintf(b.out, "%d of %d seeds pass, and %d were replayed. A seed takes %.1f s of CPU for %v of fake time on "+
 		"average; seed %d took %.1f s.\n", sum.seeds-len(sum.failed), sum.seeds, sum.replayed, (sum.cpu / count).Seconds(),
 		(sum.fakeTime / count).Round(time.Second), sum.slowest.Seed, sum.slowest.cpu.Seconds())
-	problems := []error{b.reportReach(sum.reached)}
+	problems := []error{b.reportReach(sum.reached, sum.reachedSeeds)}
 	if b.cover {
 		problems = append(problems, sum.coverage.report(b.out), sum.coverage.write(filepath.Join(b.directory, "coverage")))
 	}
@@ -118,6 +120,7 @@ func (s *summary) add(found outcome) {
 	}
 	for path, times := range found.Reached {
 		s.reached[path] += times
+		s.reachedSeeds[path] += min(times, 1)
 	}
 	for exemption, times := range found.Excused {
 		s.excused[exemption] += times
@@ -163,14 +166,14 @@ func (b batch) command(j job) string {
 }
 
 // reportReach prints how many rare paths were reached. With -reach it lists them, and one that was missed is an error.
-func (b batch) reportReach(reached map[string]int) error {
+func (b batch) reportReach(reached, seeds map[string]int) error {
 	var missed []string
 	for _, path := range slices.Sorted(maps.Keys(reached)) {
 		if reached[path] == 0 {
 			missed = append(missed, path)
 		}
 		if b.reach {
-			fmt.Fprintf(b.out, "%9d  %s\n", reached[path], path)
+			fmt.Fprintf(b.out, "%6d %9d  %s\n", seeds[path], reached[path], path)
 		}
 	}
 	fmt.Fprintf(b.out, "%d of %d rare paths were reached.\n", len(reached)-len(missed), len(reached))
