@@ -63,6 +63,9 @@ func (s *simulation) call(n *node, method, path, body string, result any) error 
 		return err
 	}
 	req.Header.Set("Content-Type", "application/json")
+	if s.has("access-rules") {
+		req.SetBasicAuth(operatorName, operatorPassword)
+	}
 	response, err := client.Do(req)
 	if err != nil {
 		return err

@@ -102,7 +102,6 @@ func ofAvailability() []Exemption {
 		{"one-rack", guarantee, "health reports that the operator's reassignments have ignored the racks"},
 		{"disabling-waits", openDefect, "disabling tiered storage waits for a replica that the ISR cannot spare"},
 		{"disabling-handover", guarantee, "a leader that lacks old records hands over when tiered storage is disabled"},
-		{"needs-login", unknown, "with an authorizer the HTTP API needs a login, so parts that use it do not run"},
 	}
 }
 
@@ -111,7 +110,6 @@ func ofTheBucket() []Exemption {
 		{"damaged-object", guarantee, "a node logs the damage that the run has done to an object"},
 		{"read-without-copy", unknown, "a removed file may still be open, and a merge may have read a lost object"},
 		{"put-back-late", unknown, "the operator has put an object back after garbage collection had deleted it"},
-		{"packed-and-compacted", unknown, "compaction or an erasure may remove records while they are packed"},
 		{"held-and-compacted", unknown, "under a hold, local retention may expose a segment that is compacted further"},
 		{"changed-undo-limit", unknown, "the wait is not known of a topic that was untiered, or had a limit of its own"},
 		{"dropped-records", guarantee, "an operator may end the wait of hidden records"},

@@ -30,9 +30,6 @@ func packing(a *actor) {
 
 // packObjects starts and stops `firn tier pack` beside merges, compaction, retention and faults.
 func packObjects(a *actor) {
-	if a.excuse("needs-login", a.has("access-rules")) {
-		return
-	}
 	a.work(func(a *actor) {
 		admin := a.admin(kgo.RequestRetries(0))
 		defer admin.Close()
@@ -68,27 +65,26 @@ func packBriefly(a *actor, topic string) {
 func packedObjects(a *actor) {
 	a.on(probing, func(a *actor) {
 		s := a.awaitWhole()
-		if a.excuse("needs-login", a.has("access-rules")) {
-			return
-		}
-		before := map[int]logCopy{}
+		before, served := map[int]logCopy{}, map[int]logCopy{}
 		for i, p := range s.partitions {
 			leader, _ := p.leader()
 			if p.Tier != nil && leader.Config.RemoteStorageEnable && !leader.Config.RemoteCopyDisable {
 				remote, err := a.readRemote(leader.process, p.id, 0)
 				a.must(fmt.Sprint("read the objects of ", p.placed), err)
-				before[i] = remote
+				local, err := readLocal(leader)
+				a.must(fmt.Sprint("read the log of ", p.placed), err)
+				before[i], served[i] = remote, local.behind(remote)
 			}
 		}
 		for i, p := range s.partitions {
 			if remote, tiered := before[i]; tiered {
-				a.packAndCompare(p, remote)
+				a.packAndCompare(p, remote, served[i])
 			}
 		}
 	})
 }
 
-func (a *actor) packAndCompare(p sampled, before logCopy) {
+func (a *actor) packAndCompare(p sampled, before, served logCopy) {
 	admin := a.admin()
 	defer admin.Close()
 	var after logCopy
@@ -101,7 +97,10 @@ func (a *actor) packAndCompare(p sampled, before logCopy) {
 		time.Sleep(time.Second)
 		return errors.Join(err, alterErr, packErr)
 	})
-	if a.excuse("packed-and-compacted", a.hasHoles(p.id.ID)) {
+	if a.hasHoles(p.id.ID) {
+		if err := errors.Join(a.onlyCompacted(p, before, after, served), sameOutcomes(before, after)); err != nil {
+			a.failf("packing has dropped or changed a part of %v: %v", p.placed, err)
+		}
 		return
 	}
 	if err := sameBatches([]logCopy{before, after}, a.mayResumeAt(p.placed)); err != nil {
@@ -114,6 +113,51 @@ func (a *actor) packAndCompare(p sampled, before logCopy) {
 		}
 	}
 	a.reach(packedByChecker, 1)
+}
+
+// onlyCompacted compares two states of the bucket. The later one may lack only what compaction or an erasure may
+// remove. served is the whole log at the time of the earlier one.
+func (a *actor) onlyCompacted(p sampled, before, after, served logCopy) error {
+	earlier, beforeErr := before.records()
+	later, afterErr := after.records()
+	all, servedErr := served.records()
+	if err := errors.Join(beforeErr, afterErr, servedErr, sameRecords([]logCopy{before, after})); err != nil {
+		return err
+	}
+	kept, newest := map[int64]bool{}, map[string]int64{}
+	for _, r := range later {
+		kept[r.offset] = true
+	}
+	for _, r := range slices.Concat(earlier, all, later) {
+		if r.keyed && !r.control {
+			newest[r.key] = max(newest[r.key], r.offset)
+		}
+	}
+	for _, r := range earlier {
+		aborted := slices.ContainsFunc(before.aborted, func(t storage.AbortedTransaction) bool {
+			return t.FirstOffset <= r.offset && r.offset < t.LastOffset
+		})
+		removable := r.control || r.tombstone || !r.keyed || aborted || newest[r.key] > r.offset
+		if !kept[r.offset] && r.offset >= after.start && !removable && !a.mayBeErased(p.id, r) {
+			return fmt.Errorf("%v lacks %v", after, r)
+		}
+	}
+	return nil
+}
+
+// sameOutcomes checks that each aborted batch that is left in the bucket is still listed as aborted.
+func sameOutcomes(before, after logCopy) error {
+	for _, batch := range after.batches {
+		lists := func(t storage.AbortedTransaction) bool {
+			last := batch.LastOffset()
+			return t.ProducerID == batch.ProducerID() && t.FirstOffset <= last && last < t.LastOffset
+		}
+		if !batch.IsControl() && batch.Count() > 0 && slices.ContainsFunc(before.abortedWithin, lists) &&
+			!slices.ContainsFunc(after.abortedWithin, lists) {
+			return fmt.Errorf("%v is no longer aborted", batch)
+		}
+	}
+	return nil
 }
 
 // readIfPacked returns a partition's remote batches, or an error if an object below an offset compresses well.

@@ -112,13 +112,16 @@ func (n *node) config() (firn.Config, error) {
 	settings := []string{
 		fmt.Sprint("node.id=", n.id), quorum,
 		"controller.listener.names=CONTROLLER", "inter.broker.listener.name=PLAINTEXT",
-		"listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT",
+		"listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,USERS:SASL_PLAINTEXT",
 		"firn.http.listener=" + n.host() + ":9644", "firn.http.write=true", "firn.data.dir=" + machine.DataDir,
 		"firn.object.store=" + bucketURL, "firn.backup.interval.ms=0", "firn.log.dirs.reserve.bytes=65536",
 	}
 	if n.broker {
 		roles, listeners = append(roles, "broker"), append(listeners, "PLAINTEXT://"+n.address())
-		settings = append(settings, "advertised.listeners=PLAINTEXT://"+n.address())
+		if n.s.has("access-rules") {
+			listeners, settings = append(listeners, "USERS://"+n.host()+":9094"), append(settings, loginSettings()...)
+		}
+		settings = append(settings, "advertised.listeners="+strings.Join(listeners, ","))
 	}
 	if n.voter || n.guest {
 		roles, listeners = append(roles, "controller"), append(listeners, "CONTROLLER://"+n.host()+":9093")

@@ -20,9 +20,6 @@ import (
 // bulkReads pins tiered topics and reads them from the bucket. Until a pin ends, its objects must stay as they are,
 // whatever retention, compaction and merges do.
 func bulkReads(a *actor) {
-	if a.excuse("needs-login", a.has("access-rules")) {
-		return
-	}
 	a.work(func(a *actor) {
 		for ; a.operating(); time.Sleep(upTo(a.random, 4*time.Second)) {
 			tiered := slices.DeleteFunc(a.placements(), func(p placement) bool { return p.Tier == nil })

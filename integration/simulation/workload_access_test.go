@@ -13,10 +13,23 @@ import (
 	"github.com/firnlog/firn/integration/testbed"
 )
 
+// With an authorizer, the HTTP API needs a login. The schema registry then asks for the same one.
+const operatorName, operatorPassword = "operator", "of-a-test"
+
+// loginSettings give the HTTP API of a broker the users of its listener USERS.
+func loginSettings() []string {
+	return []string{
+		"firn.http.security.listener=USERS", "sasl.enabled.mechanisms=PLAIN",
+		"listener.name.users.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required " +
+			fmt.Sprintf("user_%s=%q;", operatorName, operatorPassword),
+	}
+}
+
 // accessRules adds and removes ACLs, credentials and quotas through any broker. It never repeats a request, since one
 // without a response may act at any later time. At the end every broker knows what was acknowledged.
 func accessRules(a *actor) {
-	a.set("authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS")
+	a.set("authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+		"super.users=User:ANONYMOUS;User:"+operatorName)
 	known, changed := testbed.Grants{}, map[testbed.Grant]time.Time{}
 	a.onSetback = append(a.onSetback, func(to setback) {
 		maps.DeleteFunc(known, func(g testbed.Grant, _ bool) bool {

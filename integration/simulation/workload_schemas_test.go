@@ -72,9 +72,13 @@ func schemaRegistry(a *actor) {
 }
 
 func (a *actor) registryAt(host string) *sr.Client {
-	client, err := sr.NewClient(sr.URLs("http://"+host+":8081"), sr.HTTPClient(&http.Client{
+	options := []sr.ClientOpt{sr.URLs("http://" + host + ":8081"), sr.HTTPClient(&http.Client{
 		Transport: &http.Transport{DisableKeepAlives: true, DialContext: a.dial}, Timeout: 30 * time.Second,
-	}))
+	})}
+	if a.has("access-rules") {
+		options = append(options, sr.BasicAuth(operatorName, operatorPassword))
+	}
+	client, err := sr.NewClient(options...)
 	a.must("create a registry client", err)
 	return client
 }

@@ -36,9 +36,6 @@ const (
 // undoTopics deletes topics while it writes to them, and brings them back. They must have every acknowledged record and
 // the committed offset, except what undo names as missing. After the due time, nothing of them may be left.
 func undoTopics(a *actor) {
-	if a.excuse("needs-login", a.has("access-rules")) {
-		return
-	}
 	var all []*undoer
 	a.work(func(a *actor) {
 		admin, client := a.admin(), a.rawClient(kgo.DisableIdempotentWrite())
