@@ -81,8 +81,9 @@ func ofReplicas() []Exemption {
 		{"outdated-sample", unknown, "the cluster may have changed between an event and its observation"},
 		{"discarded-deleted-log", unknown, "no leader can show a divergence among offsets that are all deleted"},
 		{"stray-directory", guarantee, "a broker sets aside a log whose topic or assignment it does not know"},
-		{"unanswered-reassignment", unknown, "a reassignment without a response may take effect at any later time"},
-		{"moved-by-cluster", unknown, "rebalancing, a recovery or a failed disk may have changed the assignment"},
+		{"unanswered-reassignment", limit, "a partition has the target of a request that got no response"},
+		{"rebalanced", guarantee, "automatic rebalancing moves a partition whose reassignment has taken effect"},
+		{"moved-by-recovery", guarantee, "a restore or a quorum recovery after a reassignment assigns other replicas"},
 	}
 }
 

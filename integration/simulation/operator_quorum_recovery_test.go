@@ -39,6 +39,7 @@ func quorumRecovery(e *episode) {
 	e.crash(machine.LoseNothing, left...)
 	e.observer.forget()
 	report := e.recoverOn(survivor, options)
+	e.faults.quorumRecoveries.Add(1)
 	for _, moved := range report.Moved {
 		e.allowUnclean(moved.Topic, moved.Partition, time.Minute)
 	}

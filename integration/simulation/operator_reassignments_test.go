@@ -15,13 +15,25 @@ import (
 
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/vfs"
+	"github.com/firnlog/firn/metastore/image"
 )
 
 // reassigner is an operator who reassigns partitions, cancels reassignments and drains brokers.
 type reassigner struct {
-	targets map[incarnation][]kafka.BrokerID // of the last accepted request
-	// unsure has the partitions of requests without a response. Those may take effect at any later time.
-	unsure map[kafka.TopicIDPartition]bool
+	accepted map[incarnation]acceptedMove // the last one
+	// unanswered has the targets of requests without a response, which may take effect at any later time. nil is a
+	// cancellation.
+	unanswered map[kafka.TopicPartition][][]kafka.BrokerID
+}
+
+type acceptedMove struct {
+	target     []kafka.BrokerID
+	recoveries int64 // before the request
+}
+
+// recoveries counts the restores and quorum recoveries, which assign replicas.
+func (s *simulation) recoveries() int64 {
+	return s.faults.setbacks.Load() + s.faults.quorumRecoveries.Load()
 }
 
 // incarnation is a partition until its topic is deleted. An undo assigns new replicas.
@@ -33,7 +45,7 @@ type incarnation struct {
 func (p placement) incarnation() incarnation { return incarnation{p.id(), p.topic.FirstEpoch} }
 
 func reassignments(a *actor) {
-	r := &reassigner{map[incarnation][]kafka.BrokerID{}, map[kafka.TopicIDPartition]bool{}}
+	r := &reassigner{map[incarnation]acceptedMove{}, map[kafka.TopicPartition][][]kafka.BrokerID{}}
 	interval := oneOf(a.random, time.Second, 3*time.Second, 10*time.Second)
 	a.work(func(a *actor) {
 		for time.Sleep(upTo(a.random, interval)); a.operating(); time.Sleep(upTo(a.random, interval)) {
@@ -98,6 +110,7 @@ func (r *reassigner) reassign(a *actor, p placement, target []kafka.BrokerID) bo
 	request.Topics = []kmsg.AlterPartitionAssignmentsRequestTopic{{
 		Topic: p.name.Topic, Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{wanted},
 	}}
+	recoveries := a.recoveries()
 	response, err := operate[*kmsg.AlterPartitionAssignmentsResponse](a, request)
 	if err == nil {
 		err = kerr.ErrorForCode(response.ErrorCode)
@@ -109,11 +122,11 @@ func (r *reassigner) reassign(a *actor, p placement, target []kafka.BrokerID) bo
 	switch {
 	case err == nil && target == nil:
 		a.reach("a reassignment was cancelled", 1)
-		delete(r.targets, p.incarnation())
+		delete(r.accepted, p.incarnation())
 	case err == nil:
-		r.targets[p.incarnation()] = target
+		r.accepted[p.incarnation()] = acceptedMove{target, recoveries}
 	case !errors.Is(err, kerr.NoReassignmentInProgress) && !errors.Is(err, kerr.InvalidReplicaAssignment):
-		r.unsure[p.id()] = true
+		r.unanswered[p.name] = append(r.unanswered[p.name], target)
 	}
 	return err == nil
 }
@@ -128,18 +141,50 @@ func (r *reassigner) check(a *actor) {
 		}
 		return nil
 	})
-	othersMove := a.faults.replicasMoved.Load() ||
-		slices.ContainsFunc(a.settings, func(setting string) bool { return strings.HasPrefix(setting, "firn.rebalance") })
 	for _, p := range a.placements() {
-		// The controller adds replicas to an internal topic that was created while a broker was away.
-		target, moved := r.targets[p.incarnation()]
-		reached := slices.Equal(p.Replicas[:min(len(target), len(p.Replicas))], target)
-		if moved && !reached && !a.excuse("unanswered-reassignment", r.unsure[p.id()]) &&
-			!a.excuse("moved-by-cluster", othersMove) {
-			a.failf("%v was reassigned to %v, and is on %v", p.name, target, p.Replicas)
+		move, moved := r.accepted[p.incarnation()]
+		if !moved || isOn(p.Replicas, move.target) || a.excuse("moved-by-recovery", a.recoveries() != move.recoveries) {
+			continue
+		}
+		states := a.statesOf(p.id())
+		if !slices.ContainsFunc(states, func(s *image.Partition) bool { return isOn(s.Target(), move.target) }) {
+			a.failf("%v was reassigned to %v, which the metadata never had as its target", p.name, move.target)
+		}
+		if !a.excuse("unanswered-reassignment", r.mayBeOn(p, states)) && !a.excuse("rebalanced", a.has("rebalance")) {
+			a.failf("%v was reassigned to %v, and is on %v", p.name, move.target, p.Replicas)
 		}
 	}
 	a.expectAssignedDirectories()
+}
+
+// isOn reports whether replicas are a target. The controller adds replicas to a partition that has too few, and if it
+// has only one, may prefer a new one as the leader.
+func isOn(replicas, target []kafka.BrokerID) bool {
+	return len(target) == 1 && slices.Contains(replicas, target[0]) ||
+		slices.Equal(replicas[:min(len(target), len(replicas))], target)
+}
+
+// mayBeOn reports whether a request without a response leads to the replicas that a partition has.
+func (r *reassigner) mayBeOn(p placement, states []*image.Partition) bool {
+	cancelled := func(s *image.Partition) bool {
+		return s.Moving() &&
+			!slices.ContainsFunc(s.Original(), func(id kafka.BrokerID) bool { return !slices.Contains(p.Replicas, id) })
+	}
+	return slices.ContainsFunc(r.unanswered[p.name], func(target []kafka.BrokerID) bool {
+		return target != nil && isOn(p.Replicas, target) || target == nil && slices.ContainsFunc(states, cancelled)
+	})
+}
+
+// statesOf returns a partition as each image since the start or the last disaster has it.
+func (s *simulation) statesOf(id kafka.TopicIDPartition) (states []*image.Partition) {
+	s.model.mu.Lock()
+	defer s.model.mu.Unlock()
+	for _, img := range s.model.applied {
+		if p, found := img.PartitionByID(id); found {
+			states = append(states, p)
+		}
+	}
+	return states
 }
 
 // expectAssignedDirectories waits until each broker has one directory for each of its replicas, and no other.
