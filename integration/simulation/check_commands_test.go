@@ -15,11 +15,12 @@ import (
 // sameCommands checks that all nodes apply the same command with the same outcome at each index of the Raft log, also
 // when they apply it again after a crash. metadataAgrees covers what they get from snapshots.
 func sameCommands(a *actor) {
-	log := appliedLog{}
+	log, attempts := appliedLog{}, int64(0)
 	a.onSetback = append(a.onSetback, func(setback) { clear(log) })
 	a.trace.onApplied = append(a.trace.onApplied, func(n *node, applied metastore.AppliedCommand) {
-		if a.excuse("restore-attempt", a.faults.restoring.Load()) {
-			return
+		if now := a.faults.restoreAttempts.Load(); now != attempts { // each starts another Raft log
+			attempts = now
+			clear(log)
 		}
 		if err := log.add(application{n.id, applied}); err != nil {
 			go a.failf("%v", err) // it needs the lock of the trace

@@ -166,7 +166,8 @@ func (c *laggingCopy) wholeState(a *actor) (state objectSet, at time.Time, ok bo
 	state, at = c.changes.lastStateIn(c.objects)
 	root := state.newest(c.rootPrefix())
 	i := slices.IndexFunc(c.roots, func(saved *checkpoint.Checkpoint) bool { return saved.Root.Key() == root })
-	if i < 0 || a.excuse("copy-of-full-bucket", a.has("full-bucket")) ||
+	waiver := a.faults.firstWaiver.Load()
+	if i < 0 || a.excuse("copy-of-full-bucket", waiver != 0 && at.UnixNano() >= waiver) ||
 		a.excuse("copy-before-backup", state.newest(c.pointPrefix()) == "" && c.objects.newest(c.pointPrefix()) != "") {
 		return nil, at, false
 	}

@@ -142,9 +142,7 @@ func ofRestores() []Exemption {
 		{"inexact-transaction", limit, "without an exact restore point, a transaction may be partial"},
 		{"jobs-not-exact", limit, "without an exact restore point, a job may skip input"},
 		{"unknown-report-time", guarantee, "the report says that it does not know which offsets are lost"},
-		{"clock-step", unknown, "the list of lost offsets is not checked after a clock was wrong"},
 		{"lost-checkpoint", unknown, "no restore is tried while a fault has left the bucket without a checkpoint"},
-		{"restore-attempt", unknown, "each attempt of a restore starts another metadata log"},
 		{"repeated-restore", unknown, "a restore of a killed attempt's cluster is judged by the first dry run"},
 		{"pin-after-disaster", limit, "no checkpoint has pins, so a disaster ends them"},
 		{"untraced-object", openDefect, "no restore deletes a topic whose first upload is in no checkpoint"},
@@ -158,7 +156,7 @@ func ofCopies() []Exemption {
 	return []Exemption{
 		{"copy-with-later-change", guarantee, "a restore does not go back before a change of the topics or erasures"},
 		{"copy-before-backup", guarantee, "a restore does not go back before the first restore point"},
-		{"copy-of-full-bucket", unknown, "with a full bucket, the cluster deletes objects that its checkpoint lists"},
+		{"copy-of-full-bucket", guarantee, "gc --without-checkpoint deletes objects that a checkpoint lists"},
 		{"copy-unreadable-checkpoint", limit, "ACLs, holds and erasures are those of the newest readable checkpoint"},
 		{"copy-lost-shard", limit, "a restore lacks the manifests, topics and committed offsets of a lost shard"},
 		{"copy-while-disabling", openDefect, "a restore may leave out a topic's backup while tiered storage is disabled"},

@@ -31,6 +31,7 @@ func fullBucket(e *episode) {
 	for range 2 + e.random.IntN(4) {
 		if _, controller, err := e.runningController(); err == nil {
 			e.tracef("collects garbage without a checkpoint")
+			e.faults.firstWaiver.CompareAndSwap(0, time.Now().UnixNano())
 			product.Inspect(controller).CollectWithoutCheckpoint()
 		}
 		time.Sleep(upTo(e.random, 6*time.Second))

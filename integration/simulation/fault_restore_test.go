@@ -96,6 +96,7 @@ func (e *episode) restoreOn(n *node, at time.Time) (report *firn.RestoreReport) 
 	e.faults.restoring.Store(true)
 	defer e.faults.restoring.Store(false)
 	for attempt := 0; report == nil; attempt++ {
+		e.faults.restoreAttempts.Add(1)
 		e.network.PowerOn(n.host())
 		ctx, cancel := context.WithCancel(e.ended)
 		p := &process{owner: n, bucket: objectstoretest.NewFaulty(e.bucket, nil)}
@@ -154,7 +155,7 @@ func (e *episode) cutLogs(saved *checkpoint.Checkpoint, report *firn.RestoreRepo
 			e.alterations.begin(t.Name, []string{"remote.storage.enable=true"})
 		}
 	}
-	exact := !e.excuse("clock-step", e.clockSkew() != 0)
+	skew := e.clockSkew()
 	e.model.mu.Lock()
 	defer e.model.mu.Unlock()
 	for _, h := range e.model.histories {
@@ -164,9 +165,7 @@ func (e *episode) cutLogs(saved *checkpoint.Checkpoint, report *firn.RestoreRepo
 			point.cut(e.actor, h, p.End)
 		}
 		e.expectUploadsBack(saved, h, p)
-		if exact {
-			e.expectLossListed(h, p)
-		}
+		e.expectLossListed(h, p, skew)
 		h.cutAt(cut{
 			end: p.End, skipsOffsets: promisesNewOffsets(saved, h.id), fromBucket: true, atPoint: point.isExact(h),
 		})
@@ -197,9 +196,10 @@ func (e *episode) expectUploadsBack(saved *checkpoint.Checkpoint, h *history, p 
 }
 
 // expectLossListed fails the run if the report omits a lost record that was committed before the partition's last report.
-// Deleted records do not count as lost.
-func (e *episode) expectLossListed(h *history, p firn.RestoredPartition) {
+// Deleted records do not count as lost. The time of that report may be wrong by as much as any clock was.
+func (e *episode) expectLossListed(h *history, p firn.RestoredPartition, skew time.Duration) {
 	until, err := time.Parse(time.RFC3339, p.ReportedAt)
+	until = until.Add(-skew)
 	for _, f := range h.factsIn(max(p.End, h.removable), anyOffset) {
 		if e.excuse("unknown-report-time", err != nil) || !f.noted.Before(until) ||
 			e.excuse("lost-before-restore", h.lost(f.offset, f.at)) {

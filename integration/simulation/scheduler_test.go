@@ -25,12 +25,15 @@ type scheduler struct {
 	leftovers          sync.Map
 	verdicts           sync.Map // of each restore with a restore point, by the key of the checkpoint that it has written
 	setbacks, restores atomic.Int64
+	restoreAttempts    atomic.Int64
 	quorumRecoveries   atomic.Int64
 	restoring          atomic.Bool // the command runs
 	aftershocks        atomic.Bool // they have been scheduled
 	// almostFull is when a node last saw less than a tenth of a disk free, in Unix nanoseconds. Its uploads then do not
 	// wait for a restore point.
 	almostFull atomic.Int64
+	// firstWaiver is when the operator first collected garbage without a checkpoint, in Unix nanoseconds; 0 if never.
+	firstWaiver atomic.Int64
 
 	mu         sync.Mutex // guards the fields below
 	claimed    map[any]bool
