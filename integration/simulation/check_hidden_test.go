@@ -27,25 +27,28 @@ const (
 // that a hold keeps the log start offset where it is. At the end, everything that is due must leave the metadata and the
 // disks. noLeakedObjects follows the objects from there.
 func hiddenRecords(a *actor) {
-	var wait settings.Undo // of topics without a limit of their own
+	var grace time.Duration
 	loaded := false
 	load := func(a *actor) {
 		config, err := a.nodes()[0].config()
 		a.must("load the configuration", err)
-		wait = settings.Undo{MinMs: min(config.Tier.Grace, a.undoLimit).Milliseconds(), MaxMs: a.undoLimit.Milliseconds()}
-		loaded = true
+		grace, loaded = config.Tier.Grace, true
 	}
 	a.on(preparing, load)
-	last := remember[change](a)
+	last, elected := remember[change](a), remember[change](a)
 	a.eachChange(func(a *actor, c change) {
 		before := last.of(c.placed)
 		if c.index <= before.index {
 			return
 		}
+		if before.Partition == nil || c.Leader != before.Leader {
+			*elected.of(c.placed) = c
+		}
 		if before.Partition != nil && before.Tier != nil && c.Tier != nil && c.Tier.Version == before.Tier.Version+1 {
 			if !loaded && c.Tier.VisibleStart() > 0 { // retention also runs during the hooks of earlier parts
 				load(a)
 			}
+			wait := a.observer.undoLimitsOf(c.id.ID).waitSince(*elected.of(c.placed), a.undoLimit, grace)
 			judgeRemoval(a, before.Tier, c, wait)
 			judgeDueTimes(a, before.Tier, c, wait)
 		}
@@ -66,7 +69,7 @@ func hiddenRecords(a *actor) {
 }
 
 // judgeRemoval judges how one command has moved the start. The elapsed time is that after the command.
-func judgeRemoval(a *actor, before *image.TierState, c change, wait settings.Undo) {
+func judgeRemoval(a *actor, before *image.TierState, c change, wait possibleWait) {
 	removed, hidden := c.Tier.Start > before.Start, c.Tier.VisibleStart() > before.VisibleStart()
 	switch {
 	case c.held && before.Segments > 0 && (removed || hidden):
@@ -79,18 +82,17 @@ func judgeRemoval(a *actor, before *image.TierState, c change, wait settings.Und
 				before.Undo.Ranges())
 		}
 		a.reach(hiddenExpired, 1)
-	case wait.On() && before.Segments > 0 && !a.excuse("changed-undo-limit", !c.alwaysHides):
+	case wait.hides && before.Segments > 0:
 		a.failf("%v has removed the records from offset %d on without hiding them first", c.placed, before.Start)
 	}
 }
 
 // judgeDueTimes checks the wait of newly hidden records, and that only a drop makes others due earlier.
-func judgeDueTimes(a *actor, before *image.TierState, c change, wait settings.Undo) {
+func judgeDueTimes(a *actor, before *image.TierState, c change, wait possibleWait) {
 	for _, now := range c.Tier.Undo.Ranges() {
 		leftMs := now.DueMs - c.elapsedMs
-		if added := now.End > before.VisibleStart(); leftMs > max(longestWait.Milliseconds(), wait.MaxMs) ||
-			(leftMs > wait.MaxMs || added && leftMs < wait.MinMs && !a.excuse("outdated-sample", c.loaded)) &&
-				!a.excuse("changed-undo-limit", !c.alwaysHides) {
+		if added := now.End > before.VisibleStart(); leftMs > wait.maxMs ||
+			added && leftMs < wait.minMs && !a.excuse("outdated-sample", c.loaded) {
 			a.failf("%v hides %v at %d ms, but its wait is within %+v", c.placed, c.Tier.Undo.Ranges(), c.elapsedMs, wait)
 		}
 		earlier := before.Undo.Ranges()

@@ -58,7 +58,11 @@ func (l *copiedLog) nextMissing(offset int64) int64 {
 
 // judgeContents reads the records and committed offsets of the restored node.
 func (c *laggingCopy) judgeContents(a *actor, img *image.Image) {
-	a.excuse("restored-as-deleted", len(c.report.DeletedTopics) > 0)
+	for _, t := range c.report.DeletedTopics {
+		if !a.excuse("restored-as-deleted", a.observer.wasDeleted(t.ID)) && !c.lostShards(a) {
+			a.failf("%s is restored as a deleted topic, but nobody has deleted it", t.Name)
+		}
+	}
 	var point *restorePoint
 	if c.point != nil {
 		point = c.known.at(c.point)
@@ -191,18 +195,27 @@ func (c *laggingCopy) judgeLog(a *actor, l *copiedLog) {
 		return err
 	})
 	stored := map[int64]*kgo.Record{}
-	published := slices.ContainsFunc(a.allPartitions(), func(p *partition) bool { return p.history == l.history })
+	judged := slices.ContainsFunc(a.allPartitions(), func(p *partition) bool { return p.history == l.history }) ||
+		len(known.facts) > 0 && a.isDeletable(l.history)
 	for _, read := range ranges {
 		for _, r := range read.records {
 			stored[r.Offset] = r
 		}
-		if c.expectErased(a, l, read); !a.excuse("copy-without-ledger", !published) {
+		if c.expectErased(a, l, read); !a.excuse("copy-without-ledger", !judged) {
 			l.judge(a, c.withoutAddedMarkers(l, read))
 		}
 	}
 	if !c.lostShards(a) {
 		c.expectListed(a, l, ranges[0].start, stored)
 	}
+}
+
+// isDeletable reports whether a history is that of a workload that deletes its topics, and keeps their ledgers.
+func (s *simulation) isDeletable(h *history) bool {
+	s.model.mu.Lock()
+	defer s.model.mu.Unlock()
+	return s.model.historyByID[h.id] == h &&
+		(strings.HasPrefix(h.name.Topic, temporaryPrefix) || strings.HasPrefix(h.name.Topic, undonePrefix))
 }
 
 // read returns the ranges between the missing objects. The first starts at the log start offset, which retention may

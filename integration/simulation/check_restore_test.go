@@ -254,9 +254,10 @@ func (a *actor) restoreAndCompare(b *backup, rewind bool) {
 	for _, log := range b.logs {
 		// If the topic was brought back after the checkpoint, it is deleted again, and waits for another undo.
 		_, deleted := img.Deleted(log.id.ID)
+		deleted = deleted && a.observer.wasDeleted(log.id.ID.String())
 		topic, _ := img.TopicInfo(log.topic)
 		unsaved := log.undone && b.configs == nil && topic.ID != log.id.ID
-		if !a.excuse("restored-as-deleted", deleted) && !a.excuse("change-after-checkpoint", unsaved) &&
+		if !a.excuse("change-after-checkpoint", deleted || unsaved) &&
 			!a.excuse("uploaded-after-disabling", uploadedAfterDisabling(saved, log)) {
 			a.expectRestoredLog(b, log, ends[log.name()], a.retainedFrom(restored, log, ends[log.name()]))
 		}

@@ -115,10 +115,9 @@ func (l *lake) judgeRows(a *actor, p *partition, rows []*kgo.Record) (exported m
 
 // judge requires a row for each committed record that was not lost, also at a reused offset.
 func (l *lake) judge(a *actor, p *partition, rows []*kgo.Record, log contents) {
-	a.observer.mu.Lock()
 	// Otherwise the log start offset can move back below a gap, or a hold brings back records that were due.
-	gapsAreFinal := !l.plain && !a.observer.unusual[p.id.ID] && a.undoLimit > 0 && !a.has("legal-hold")
-	a.observer.mu.Unlock()
+	limits := a.observer.undoLimitsOf(p.id.ID)
+	gapsAreFinal := !l.plain && limits.areDefault() && a.undoLimit > 0 && !a.has("legal-hold")
 	p.model.mu.Lock()
 	defer p.model.mu.Unlock()
 	exported, keys := l.judgeRows(a, p, rows)
@@ -128,9 +127,10 @@ func (l *lake) judge(a *actor, p *partition, rows []*kgo.Record, log contents) {
 		p.observe(a, r, &fact{how: "read", at: log.asked})
 	}
 	removed := p.removable
-	if p.spec.Tier != nil && !a.excuse("movable-gap", !gapsAreFinal && len(l.gaps) > 0) {
+	if p.spec.Tier != nil {
 		removed = max(log.start, p.spec.Tier.VisibleStart())
 	}
+	movedBack := !gapsAreFinal && (len(p.undos) > 0 || len(p.losses) > 0 || !limits.areDefault())
 	for _, f := range slices.Backward(p.factsIn(0, log.end)) {
 		offset := f.offset
 		if f.control || f.transaction != nil && f.transaction.committed == "" && !readable[offset] {
@@ -141,11 +141,13 @@ func (l *lake) judge(a *actor, p *partition, rows []*kgo.Record, log contents) {
 			row := p.factAt(at)
 			newer := has && at > offset && exported[queued{at, row.content}] && !p.lost(at, row.at)
 			applied = applied || newer || replaced[f.key] || !has && f.tombstone ||
-				a.excuse("unseen-tombstone", !has && !readable[offset]) || a.excuse("lost-key", p.lostKey(f.key, f.sent()))
+				a.excuse("unseen-tombstone", !has && !readable[offset] && l.mayBeDeleted(p, f)) ||
+				a.excuse("lost-key", p.lostKey(f.key, f.sent()))
 			replaced[f.key] = true
 		}
 		if certain, erased := l.erased[rowPlace{p.number, offset}]; certain || applied || p.mayBeCompacted(offset) ||
-			l.inGap(p, offset, removed) || a.excuse("unfinished-table-erasure", erased) {
+			l.inGap(p, offset, removed) || a.excuse("movable-gap", movedBack && l.inGap(p, offset, p.removable)) ||
+			a.excuse("unfinished-table-erasure", erased) {
 			continue
 		}
 		p.model.suspect(a, "skipped-after-loss", func() bool {
@@ -155,6 +157,14 @@ func (l *lake) judge(a *actor, p *partition, rows []*kgo.Record, log contents) {
 				f.transaction != nil && f.transaction.excused()
 		}, "the table lacks offset %d of %v, which was %s as %v; its gaps are %v", offset, p, f.how, f.write, l.gaps)
 	}
+}
+
+// mayBeDeleted reports whether a write that may follow a record has removed its key from an upsert table: a tombstone,
+// or a row that was erased. It needs the model's mutex.
+func (l *lake) mayBeDeleted(p *partition, f *fact) bool {
+	return slices.ContainsFunc(p.byKey[f.key], func(w *write) bool {
+		return (w.tombstone || len(l.erased) > 0) && p.mayFollow(w, f.offset)
+	})
 }
 
 // inGap reports whether a reported gap has an offset, and starts below those that were removed.

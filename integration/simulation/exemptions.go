@@ -112,7 +112,6 @@ func ofTheBucket() []Exemption {
 		{"read-without-copy", unknown, "a removed file may still be open, and a merge may have read a lost object"},
 		{"put-back-late", unknown, "the operator has put an object back after garbage collection had deleted it"},
 		{"held-and-compacted", unknown, "under a hold, local retention may expose a segment that is compacted further"},
-		{"changed-undo-limit", unknown, "the wait is not known of a topic that was untiered, or had a limit of its own"},
 		{"dropped-records", guarantee, "an operator may end the wait of hidden records"},
 		{"unsure-last-upload", guarantee, "a deleted topic gets the longest wait if a restore interrupts its upload"},
 		{"lost-last-upload", limit, "a deleted topic gets the longest wait if all logs for its last upload are lost"},
@@ -128,7 +127,7 @@ func ofTheBucket() []Exemption {
 func ofRestores() []Exemption {
 	return []Exemption{
 		{"change-after-checkpoint", limit, "a restore or a recovery loses the metadata changes that no checkpoint has"},
-		{"restored-as-deleted", unknown, "a topic that is restored as deleted is not read"},
+		{"restored-as-deleted", guarantee, "a topic that was deleted is restored as deleted, so it cannot be read"},
 		{"tiered-again", guarantee, "a restore or a recovery cancels the disabling of tiered storage"},
 		{"uploaded-after-disabling", limit, "a restore ignores the uploads of a topic that its checkpoint has untiered"},
 		{"later-log-start", guarantee, "the restored log starts where its checkpoint or restore point says"},
@@ -161,7 +160,7 @@ func ofCopies() []Exemption {
 		{"copy-lost-shard", limit, "a restore lacks the manifests, topics and committed offsets of a lost shard"},
 		{"copy-while-disabling", openDefect, "a restore may leave out a topic's backup while tiered storage is disabled"},
 		{"copy-empty-tail", openDefect, "readers stay below the end of a log whose last records were removed"},
-		{"copy-without-ledger", unknown, "the ledgers of temporary and imported topics are not complete"},
+		{"copy-without-ledger", unknown, "a topic without a complete ledger is compared only with its objects"},
 		{"copy-after-disaster", unknown, "after a disaster, the model has forgotten the metadata of older checkpoints"},
 	}
 }
@@ -177,8 +176,8 @@ func ofLinksAndTables() []Exemption {
 		{"link-compacted-epoch", limit, "a leader cannot know the epoch of offsets that the source has compacted away"},
 		{"lost-link-copy", limit, "the copy was allowed to lose records"},
 		{"exported-again", guarantee, "after a loss in the log, an export keeps its rows and gets all new records"},
-		{"movable-gap", unknown, "an undo or a hold may bring back the records of a gap that an export has reported"},
-		{"unseen-tombstone", unknown, "an upsert table may lack a key whose tombstone no client has seen"},
+		{"movable-gap", guarantee, "an undo or a loss has moved the log start offset back below a reported gap"},
+		{"unseen-tombstone", guarantee, "an upsert table lacks a key whose tombstone was sent, but not acknowledged"},
 		{"unfinished-table-erasure", unknown, "an erasure that has failed or met a rollback may have removed the row"},
 	}
 }

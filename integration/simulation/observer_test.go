@@ -4,6 +4,7 @@ package simulation
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -32,8 +33,8 @@ type observer struct {
 	queue     []change
 	resets    int
 	compacted map[kafka.TopicID]bool // topics that have been compacted at some time
-	// unusual are the topics that have at some time been without undo, or had a limit of their own for it.
-	unusual map[kafka.TopicID]bool
+	deleted   map[string]bool        // the ids of the topics that have been deleted at some time
+	limits    map[kafka.TopicID]undoLimits
 }
 
 // change is the state of a partition after one node has applied a command, or loaded an image.
@@ -43,10 +44,10 @@ type change struct {
 	index uint64
 	at    time.Time
 	// The fields below are those of the same image.
-	elapsedMs   int64
-	held        bool
-	alwaysHides bool // the topic has always been tiered, with the default limit for undo
-	loaded      bool // the image may be later than the command that changed the partition
+	elapsedMs int64
+	held      bool
+	limit     undoLimit
+	loaded    bool // the image may be later than the command that changed the partition
 }
 
 // placed is a partition as an image describes it.
@@ -121,7 +122,8 @@ func (p sampled) leader() (seenReplica, bool) {
 // observe is the part that the checkers of invariants need.
 func observe(a *actor) {
 	o := &a.observer
-	o.wake, o.compacted, o.unusual = make(chan struct{}, 1), map[kafka.TopicID]bool{}, map[kafka.TopicID]bool{}
+	o.wake, o.compacted = make(chan struct{}, 1), map[kafka.TopicID]bool{}
+	o.deleted, o.limits = map[string]bool{}, map[kafka.TopicID]undoLimits{}
 	a.onStart = append(a.onStart, func(n *node, started *firn.Node) {
 		_, p := n.current()
 		product.Inspect(started).Watch(func(img *image.Image, delta image.Delta) {
@@ -141,11 +143,11 @@ func (o *observer) note(n *node, img *image.Image, delta image.Delta) {
 			if topic.Internal || strings.Contains(topic.Configs["cleanup.policy"], "compact") || topic.Name == linkedTable {
 				o.compacted[topic.ID] = true
 			}
-			if _, own := topic.Configs[settings.UndoMs]; own || !settings.IsTiered(topic.Configs) ||
-				strings.HasSuffix(topic.Name, "-repartition") {
-				o.unusual[topic.ID] = true
-			}
+			o.limits[topic.ID] = o.limits[topic.ID].with(undoLimitOf(topic), img.Index)
 		}
+	}
+	for deleted := range img.DeletedTopics() {
+		o.deleted[deleted.Topic.ID.String()] = true
 	}
 	var changed []placed
 	if delta.Reset {
@@ -160,7 +162,7 @@ func (o *observer) note(n *node, img *image.Image, delta image.Delta) {
 	for _, p := range changed {
 		topic, _ := img.TopicInfoByID(p.id.ID)
 		o.queue = append(o.queue, change{
-			p, n, img.Index, time.Now(), img.ElapsedMs, settings.IsHeld(topic.Configs), !o.unusual[topic.ID], delta.Reset,
+			p, n, img.Index, time.Now(), img.ElapsedMs, settings.IsHeld(topic.Configs), undoLimitOf(topic), delta.Reset,
 		})
 	}
 	if len(delta.PartitionsChanged) > 0 {
@@ -183,6 +185,18 @@ func (o *observer) wasCompacted(topic kafka.TopicID) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.compacted[topic]
+}
+
+func (o *observer) wasDeleted(topicID string) bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.deleted[topicID]
+}
+
+func (o *observer) undoLimitsOf(topic kafka.TopicID) undoLimits {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return maps.Clone(o.limits[topic])
 }
 
 // run takes samples soon after each change of a partition, when most happens, and then at growing intervals.
