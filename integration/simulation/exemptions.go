@@ -111,7 +111,7 @@ func ofTheBucket() []Exemption {
 		{"damaged-object", guarantee, "a node logs the damage that the run has done to an object"},
 		{"read-without-copy", unknown, "a removed file may still be open, and a merge may have read a lost object"},
 		{"put-back-late", unknown, "the operator has put an object back after garbage collection had deleted it"},
-		{"held-and-compacted", unknown, "under a hold, local retention may expose a segment that is compacted further"},
+		{"held-and-compacted", guarantee, "a held topic is read from a copy that was compacted further"},
 		{"dropped-records", guarantee, "an operator may end the wait of hidden records"},
 		{"unsure-last-upload", guarantee, "a deleted topic gets the longest wait if a restore interrupts its upload"},
 		{"lost-last-upload", limit, "a deleted topic gets the longest wait if all logs for its last upload are lost"},

@@ -7,8 +7,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
-
-	"github.com/firnlog/firn/internal/kafka"
 )
 
 const heldReadTwice = "a held partition was read twice"
@@ -48,37 +46,50 @@ func (s *simulation) worthHolding() []*partition {
 }
 
 func expectNothingRemoved(a *actor, client *rawClient, p *partition) {
-	epoch, held := heldLeader(a, p)
+	first, held := heldLeader(a, p)
 	before, err := client.scan(a, p, false)
 	if !held || err != nil {
 		return
 	}
 	time.Sleep(upTo(a.random, 5*a.session))
 	after, err := client.scan(a, p, false)
-	if now, held := heldLeader(a, p); err != nil || !held || now != epoch {
+	if now, held := heldLeader(a, p); err != nil || !held || now.LeaderEpoch != first.LeaderEpoch {
 		return
 	}
+	p.judge(a, before)
+	p.judge(a, after)
 	for _, record := range before.records {
-		if !slices.ContainsFunc(after.records, func(r *kgo.Record) bool { return r.Offset == record.Offset }) {
+		if slices.ContainsFunc(after.records, func(r *kgo.Record) bool { return r.Offset == record.Offset }) {
+			continue
+		}
+		if record.Offset < after.start || !a.excuse("held-and-compacted", a.mayReadOtherCopy(p, first, record.Offset)) {
 			a.failf("%v has lost offset %d under a hold: it has [%d, %d)", p, record.Offset, after.start, after.end)
 		}
 	}
 	a.reach(heldReadTwice, 1)
 }
 
-// heldLeader returns the leader epoch of a partition whose replicas all know that it is under a hold.
-func heldLeader(a *actor, p *partition) (kafka.LeaderEpoch, bool) {
+// mayReadOtherCopy reports whether an offset may now be read from a copy that was compacted further before the hold:
+// local retention has left it to the bucket, or a repair has replaced it. The ledger checks what compaction removed.
+func (a *actor) mayReadOtherCopy(p *partition, leader seenReplica, offset int64) bool {
+	replaced := a.hasHoles(p.id.ID) && (offset >= leader.LocalStart || a.has("rotten-objects"))
+	p.model.mu.Lock()
+	defer p.model.mu.Unlock()
+	return replaced && p.spec.Tier != nil && offset < p.spec.Tier.End
+}
+
+// heldLeader returns the leader of a partition whose replicas all know that it is under a hold.
+func heldLeader(a *actor, p *partition) (seenReplica, bool) {
 	s := a.sample()
 	if s == nil {
-		return 0, false
+		return seenReplica{}, false
 	}
 	for _, one := range s.partitions {
 		if one.id == p.id {
-			_, led := one.leader()
+			leader, led := one.leader()
 			unaware := slices.ContainsFunc(one.replicas, func(r seenReplica) bool { return !r.Config.Hold })
-			mixed := one.Tier != nil && a.hasHoles(p.id.ID)
-			return one.Epoch, led && len(one.replicas) == len(one.Replicas) && !unaware && !a.excuse("held-and-compacted", mixed)
+			return leader, led && len(one.replicas) == len(one.Replicas) && !unaware
 		}
 	}
-	return 0, false
+	return seenReplica{}, false
 }
