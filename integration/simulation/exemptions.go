@@ -94,7 +94,7 @@ func ofAvailability() []Exemption {
 		{"unhealthy-last-replica", guarantee, "an unhealthy leader hands over only to a healthy in-sync replica"},
 		{"replica-needs-bucket", guarantee, "new replicas wait while the object store fails"},
 		{"unused-offsets-partition", openDefect, "an unused partition of __consumer_offsets can wait for the bucket"},
-		{"failover-not-timed", unknown, "a failover is timed only in a calm cluster that can detect the loss early"},
+		{"failover-not-timed", guarantee, "the time of a failover is promised for one fault, and with a quorum"},
 		{"stop-during-fault", unknown, "another fault may make a shutdown fail"},
 		{"upload-during-fault", unknown, "another fault may make a slow upload time out"},
 		{"exit-after-disk-error", guarantee, "a node may exit after an I/O error, or fail to start on a full disk"},

@@ -3,6 +3,7 @@
 package simulation
 
 import (
+	"fmt"
 	"slices"
 	"time"
 
@@ -15,6 +16,7 @@ import (
 const (
 	deadTimeout   = 900 * time.Millisecond
 	silentTimeout = 3500 * time.Millisecond
+	lateTimeout   = 15 * time.Second // the guarantee, if the loss cannot be detected early
 )
 
 // timedLoss kills a broker of a calm cluster or cuts its power, and checks that early failover replaces it in time.
@@ -23,34 +25,54 @@ func timedLoss(e *episode) {
 	if n == nil || !e.maintain() {
 		return
 	}
-	promised := e.soon(e.isSettled) && e.canSpare(n) && e.isImpatient()
+	settled := e.soon(e.isSettled) && e.canSpare(n)
+	early := e.isImpatient()
 	before, conditions := e.newestImage(), len(e.conditions())
 	timeout, path := deadTimeout, deadReplacedInTime
 	if e.has("long-session") && e.random.IntN(3) > 0 {
 		timeout, path = silentTimeout, silentReplacedInTime
-		promised = promised && hasReporter(before, n.brokerID())
+		early = early && hasReporter(before, n.brokerID())
 		e.cutPower(n)
 	} else {
-		promised = promised && !e.wasDownLately(n)
+		early = early && !e.wasDownLately(n)
 		e.crash(machine.LoseNothing, n)
 	}
 	time.Sleep(timeout)
-	after := e.newestImage()
-	if !e.excuse("failover-not-timed", !promised || len(e.conditions()) != conditions+1) {
-		for _, p := range placedIn(before) {
-			now, exists := after.PartitionByID(p.id)
-			if !exists || p.Leader != n.brokerID() || !hasSuccessor(before, p.Partition) {
-				continue
+	alone := func() bool { return settled && len(e.conditions()) == conditions+1 }
+	replaced, err := e.replacedSince(before, n)
+	if !early { // then its session must expire, perhaps at a new controller
+		timeout += lateTimeout + e.session
+		_ = holdsWithin(lateTimeout+e.session, func() error { // the result is in err
+			if _, err = e.replacedSince(before, n); alone() {
+				return err
 			}
-			if now.Leader == p.Leader && hasSuccessor(after, now) {
-				e.failf("%v still leads %v, %v after it was lost", n, p, timeout)
-			}
-			e.reach(path, 1)
-		}
+			return nil
+		})
+	} else if alone() {
+		e.reach(path, replaced)
+	}
+	if err != nil && !e.excuse("failover-not-timed", !alone()) {
+		e.failf("%v, %v after it was lost", err, timeout)
 	}
 	e.release(maintenance)
 	e.last(n)
 	n.start()
+}
+
+// replacedSince counts the partitions that a node has led with a successor, or returns an error if it still does so.
+func (s *simulation) replacedSince(before *image.Image, n *node) (replaced int, err error) {
+	after := s.newestImage()
+	for _, p := range placedIn(before) {
+		now, exists := after.PartitionByID(p.id)
+		if !exists || p.Leader != n.brokerID() || !hasSuccessor(before, p.Partition) {
+			continue
+		}
+		if now.Leader == p.Leader && hasSuccessor(after, now) {
+			return 0, fmt.Errorf("%v still leads %v", n, p)
+		}
+		replaced++
+	}
+	return replaced, nil
 }
 
 // isSettled reports whether no fault has been in force for a while, and all brokers are healthy.
