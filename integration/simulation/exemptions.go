@@ -75,7 +75,6 @@ func ofReplicas() []Exemption {
 		{"restarted-replica", guarantee, "a replica that may have lost writes is compared with others before it leads"},
 		{"unseen-log-start", unknown, "a leader may have moved a follower's log start offset between two samples"},
 		{"former-leader-retention", guarantee, "a former leader has applied retention further than its successor"},
-		{"restarting-log", unknown, "a log that starts again stores its new start before it moves its end"},
 		{"unknown-producers", unknown, "a log that starts at the remote end learns of open transactions later"},
 		{"awaits-epochs", unknown, "a replica whose log start offset has moved back reads its epochs from the bucket"},
 		{"outdated-sample", unknown, "the cluster may have changed between an event and its observation"},
