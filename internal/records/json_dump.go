@@ -5,7 +5,9 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
+	"strings"
 	"time"
 	"unicode/utf8"
 
@@ -20,7 +22,7 @@ type Likeness int
 // The values of Likeness, in ascending order.
 const (
 	Unlike    Likeness = iota
-	LikeEntry          // it has a key and a value, as ordinary data may
+	LikeEntry          // it has a value with a key or an offset, as ordinary data may
 	LikeDump           // it also has the fields that identify one of the two programs
 )
 
@@ -101,13 +103,61 @@ func DumpLikeness(text []byte) (likeness Likeness, valid bool) {
 		return Unlike, jsonscan.ByteAt(text, 0) != '{' && jsonscan.Valid(text)
 	}
 	switch {
-	case d.key == nil || d.value == nil && d.payload == nil:
+	case d.key == nil && d.offset == nil, d.value == nil && d.payload == nil:
 		return Unlike, true
+	case d.key == nil:
 	case d.value != nil && d.timestampType != nil,
 		d.payload != nil && (d.tsType != nil || d.topic != nil && d.offset != nil):
 		return LikeDump, true
 	}
 	return LikeEntry, true
+}
+
+// LooksLikeRecord reports whether a JSON value has a record's value together with its place in a topic, or with its key
+// and headers, in the way of any program. A key, a value and a time alone are ordinary data.
+func LooksLikeRecord(text []byte) bool {
+	if jsonscan.ByteAt(text, 0) != '{' {
+		return false
+	}
+	has := recordMembers(text)
+	if has&hasValue == 0 {
+		return false
+	}
+	return has&hasOffset != 0 && has != hasValue|hasOffset || has&hasPartition != 0 && has&(hasTopic|hasKey) != 0 ||
+		has&(hasKey|hasHeaders) == hasKey|hasHeaders
+}
+
+// The bits in the result of recordMembers.
+const (
+	hasValue = 1 << iota
+	hasKey
+	hasHeaders
+	hasTopic
+	hasPartition
+	hasOffset
+)
+
+// recordMembers returns the parts of a record that an object names, also within its member "metadata".
+func recordMembers(object []byte) (has int) {
+	jsonscan.Members(object, func(name, member []byte) {
+		is := func(wanted string) bool { return len(name) == len(wanted) && strings.EqualFold(string(name), wanted) }
+		if bit := slices.IndexFunc([]string{`"value"`, `"key"`, `"headers"`, `"topic"`, `"partition"`, `"offset"`},
+			is); bit >= 0 {
+			has |= 1 << bit
+		} else if is(`"payload"`) {
+			has |= hasValue
+		} else if is(`"metadata"`) && member[0] == '{' {
+			jsonscan.Members(member, func(name, _ []byte) {
+				switch string(name) {
+				case `"partition"`:
+					has |= hasPartition
+				case `"offset"`:
+					has |= hasOffset
+				}
+			})
+		}
+	})
+	return has
 }
 
 // ParseDump converts a row of a dump to a record, which may alias text. Its timestamp is zero if it has none. SchemasOf

@@ -57,27 +57,21 @@ func (r *Reader) sampleDump(start sample, wanted records.Likeness) (s dumpSample
 	return s
 }
 
-// detectDump sets r.LooksLikeDump and r.Dump for a text whose format is known.
+// detectDump sets r.Dump for a text whose format is known.
 func (r *Reader) detectDump(start sample) error {
 	if r.Format == CSV || r.options.Array != "" {
 		// The dump of an empty topic has no rows.
 		r.Dump = r.options.Dumps == RequireDumps && start.whole && len(bytes.TrimSpace(start.text)) == 0
 		return nil
 	}
-	found := r.sampleDump(start, records.LikeDump)
-	r.LooksLikeDump = found.isDump()
 	switch r.options.Dumps {
 	case DetectDumps:
-		if r.Dump = r.LooksLikeDump; !r.Dump && found.matches > 0 {
-			r.note(fmt.Sprintf("it starts like a dump of a topic, but %s %d lacks a dump's fields, so whole rows become "+
-				"values", r.Unit(), found.other))
-		}
+		r.Dump = r.sampleDump(start, records.LikeDump).isDump()
 	case RequireDumps:
-		if !r.LooksLikeDump {
-			found = r.sampleDump(start, records.LikeEntry)
-		}
+		found := r.sampleDump(start, records.LikeEntry)
 		if found.other != 0 {
-			return fmt.Errorf(`%w: %s %d lacks "key", or "value" and "payload"`, errNoDump, r.Unit(), found.other)
+			return fmt.Errorf(`%w: %s %d lacks "key" and "offset", or "value" and "payload"`, errNoDump, r.Unit(),
+				found.other)
 		}
 		r.Dump = found.isDump() || found.rows == 0
 	}

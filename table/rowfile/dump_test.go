@@ -90,13 +90,13 @@ func TestDumpsAreDetectedByAllSampledRows(t *testing.T) {
 				if !errors.Is(err, errNoDump) {
 					t.Errorf("%s: required as a dump: %v", name, err)
 				}
-			} else if err != nil || r.LooksLikeDump != c.looks || r.Dump != dump || r.Exported != dump {
+			} else if err != nil || r.Dump != dump || r.Exported != dump {
 				t.Errorf("%s, mode %d: %+v, %v", name, mode, r, err)
 			}
 		}
 	}
 	mixed := firnRow + `{"n":1}`
-	textCase{content: mixed, rows: mixed, options: Options{Dumps: DetectDumps}, told: "line 2 lacks a dump's fields"}.run(t)
+	textCase{content: mixed, rows: mixed, options: Options{Dumps: DetectDumps}}.run(t)
 	textCase{content: kcatRow, rows: kcatRow}.run(t)
 }
 

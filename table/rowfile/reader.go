@@ -109,9 +109,7 @@ func (p *Piece) EndsText() bool { return p.rows[len(p.rows)-1].last }
 type Reader struct {
 	Format   string
 	Exported bool // true if the input holds exported Kafka records, so that Row.Record is set
-	// LooksLikeDump is true if the sampled rows have the fields of a dump, whatever Options.Dumps is. Dump is true if the
-	// input is read as one. Then Row.Record also has the topic from which the record was dumped.
-	LooksLikeDump, Dump bool
+	Dump     bool // true if the input is read as a dump, so that Row.Record also has the topic from which it was dumped
 
 	options   Options
 	size      int                // of the input, up to sampleBytes; 0 if it is unknown

@@ -125,6 +125,11 @@ func (s *sender) decode(c *chunk) {
 				c.firstSum = c.lastSum
 			}
 		}
+		if c.first && len(c.records) < checkedRows {
+			if err := s.checkPlain(in, row); err != nil {
+				return err
+			}
+		}
 		with := c.records[:len(c.records)+1]
 		record := &with[len(c.records)]
 		err := m.apply(in, row, record)

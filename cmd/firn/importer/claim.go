@@ -172,8 +172,7 @@ func (j *job) arrange(pages, used []*page) []*page {
 		for _, in := range g.users() {
 			in.entry.path = in.path // the file may have moved
 		}
-		// A page stays plain until --layout says otherwise.
-		if j.found != plainLayout && (j.layout != autoLayout || g.layout != keptPlainLayout) {
+		if j.found != plainLayout {
 			g.layout = j.found
 		}
 	}
@@ -182,7 +181,7 @@ func (j *job) arrange(pages, used []*page) []*page {
 	var last *page
 	var bytes int64
 	for _, in := range j.inputs {
-		if in.entry != nil || in.twin != nil || in.stream != nil && j.found != dumpLayout {
+		if in.entry != nil || in.twin != nil || in.stream != nil {
 			continue
 		}
 		if last == nil || len(last.entries) == pageFiles || bytes >= pageBytes {
@@ -198,9 +197,7 @@ func (j *job) arrange(pages, used []*page) []*page {
 			last.layout, last.marks, next, bytes = j.found, nil, next+1, 0
 		}
 		e := &entry{fingerprint: in.fingerprint}
-		if e.done = in.stream != nil; !e.done { // the entry of a stream only shows its layout to the next run
-			in.page, in.entry, e.user = last, e, in
-		}
+		in.page, in.entry, e.user = last, e, in
 		last.entries, bytes = append(last.entries, e), bytes+in.size()
 	}
 	return written

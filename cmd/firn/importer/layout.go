@@ -2,11 +2,12 @@ package importer
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/firnlog/firn/internal/human"
+	"github.com/firnlog/firn/internal/records"
 	"github.com/firnlog/firn/table/rowfile"
 )
 
@@ -18,8 +19,7 @@ const (
 	plainLayout   layout = "plain"
 	connectLayout layout = "connect"
 	dumpLayout    layout = "dump"
-	// keptPlainLayout is plain for files that have or may have another layout. Pages store it, so that later runs
-	// read alike.
+	// keptPlainLayout is a name for plain in pages that 0.7 has stored.
 	keptPlainLayout layout = "kept-plain"
 )
 
@@ -29,10 +29,9 @@ func layoutNames() []string {
 
 // history is what the topic shows of earlier imports.
 type history struct {
-	listed     []string // the groups of all imports
-	pages      []*page  // those with this --id
-	used       []*page  // those in which this run has entries, once they are matched
-	plainSoFar bool     // the topic has records, and none of its positions shows that a layout was detected for them
+	listed []string // the groups of all imports
+	pages  []*page  // those with this --id
+	used   []*page  // those in which this run has entries, once they are matched
 }
 
 // readHistory reads the positions of an existing topic without fencing any run.
@@ -43,111 +42,76 @@ func (j *job) readHistory(p *producer) (h history, err error) {
 	if h.pages, err = p.readPages(j.scope(), h.listed); err != nil {
 		return h, err
 	}
-	if j.singles, err = j.findSingles(p, h.listed); err != nil || j.layout != autoLayout {
-		return h, err
-	}
-	filled := func(g *page) bool { return len(g.entries) > 0 }
-	pages := h.pages
-	if !slices.ContainsFunc(pages, filled) { // a nightly job may pass a new --id each time
-		prefix, others := j.topicPrefix(), slices.Clone(h.listed)
-		others = slices.DeleteFunc(others, func(name string) bool { return !strings.HasPrefix(name, prefix) })
-		if pages, err = p.readPagesOf(others[:min(len(others), groupsPerFetch)]); err != nil {
-			return h, err
-		}
-	}
-	if slices.ContainsFunc(pages, filled) &&
-		!slices.ContainsFunc(pages, func(g *page) bool { return filled(g) && g.layout == keptPlainLayout }) {
-		return h, nil
-	}
-	err = p.ask("list the offsets of topic "+j.topic.name, func() (err error) {
-		h.plainSoFar, err = p.hasRecords(j.topic.partitions)
-		return err
-	})
+	j.singles, err = j.findSingles(p, h.listed)
 	return h, err
 }
 
-func (p *producer) hasRecords(partitions int32) (bool, error) {
-	starts, err := p.logStarts(allPartitions(partitions))
-	if err != nil {
-		return false, err
-	}
-	ends, err := p.logEnds(allPartitions(partitions))
-	for partition, end := range ends {
-		if end.EndOffset > starts[partition].EndOffset {
-			return true, nil
-		}
-	}
-	return false, err
-}
-
-// chooseLayout decides what it can from the flags, the history and the names of the files, and sorts the inputs. If
-// j.found is still empty afterwards, the survey decides between plain and dump.
-func (j *job) chooseLayout(ctx context.Context, h history) (err error) {
-	switch {
-	case len(j.singles) > 0:
-		if j.found = keptPlainLayout; j.layout != plainLayout {
-			j.note("an earlier release has begun this import, so the files are read as it did: with --layout plain")
-		}
-	case j.layout != autoLayout:
-		j.found = j.layout
-	case j.value != "" || j.partition != "":
-		j.found = plainLayout
-	case h.plainSoFar:
-		j.found, j.warnOfPlain = keptPlainLayout, true
-	}
+// chooseLayout decides what it can from the flags and the names of the files, and sorts the inputs. If j.found is still
+// empty afterwards, the survey decides between plain and dump.
+func (j *job) chooseLayout(ctx context.Context) (err error) {
 	j.reading.RejectCutRow = j.layout == plainLayout || len(j.singles) > 0
 	sortNaturally(j.inputs)
 	names := newSinkNames()
-	isSink := slices.ContainsFunc(j.inputs, names.detect)
 	switch {
-	case j.found == connectLayout, j.found == "" && isSink:
-		j.found = connectLayout
+	case j.layout == connectLayout, j.layout == autoLayout && slices.ContainsFunc(j.inputs, names.detect):
+		if j.found = connectLayout; len(j.singles) > 0 {
+			return errors.New("an earlier release has begun to import these files as plain rows: pass --layout plain " +
+				"to continue, or import them into a new topic")
+		}
 		if j.inputs, err = names.group(j.inputs); err == nil && !j.force {
 			err = j.checkOmitted(ctx)
 		}
-	case j.found == "":
+	case j.layout == autoLayout:
 		j.reading.Dumps = rowfile.DetectDumps
-	case j.found == dumpLayout:
-		j.reading.Dumps = rowfile.RequireDumps
-	case isSink:
-		j.keepPlain(connectLayout)
+	case j.layout == dumpLayout:
+		j.found, j.reading.Dumps = dumpLayout, rowfile.RequireDumps
+	default:
+		j.found = plainLayout
 	}
 	return err
 }
 
-// keepPlain records that files of another layout are read as plain ones.
-func (j *job) keepPlain(detected layout) {
-	if j.found = keptPlainLayout; j.warnOfPlain {
-		j.noteOnce(fmt.Sprintf("warning: the files have the layout %s, but they are read as plain rows, because topic %s "+
-			"has records that may have been imported in that way. Pass --layout %[1]s or --layout plain to choose",
-			detected, j.topic.name))
+// recallLayout compares the layout with that of a file which an earlier run has read. That file also decides between
+// plain and dump, since it may not be read again.
+func (j *job) recallLayout() error {
+	at := slices.IndexFunc(j.inputs, func(in *input) bool { return in.start.records > 0 })
+	if at < 0 || j.layout != autoLayout {
+		return nil
 	}
+	in := j.inputs[at]
+	earlier := in.page.layout
+	if earlier == keptPlainLayout || in.page.single {
+		earlier = plainLayout
+	}
+	switch {
+	case j.found == "" && (earlier == plainLayout || earlier == dumpLayout):
+		j.example, j.found = in, earlier
+	case j.found != "" && earlier == plainLayout:
+		return begunAsPlain(in, j.found)
+	}
+	return nil
 }
 
-// recallLayout lets a file that an earlier run has read decide between plain and dump, since it may not be read again.
-func (j *job) recallLayout() {
-	at := slices.IndexFunc(j.inputs, func(in *input) bool { return in.start.records > 0 })
-	if at < 0 || j.found != "" {
-		return
-	}
-	if in := j.inputs[at]; in.page.layout == plainLayout || in.page.layout == dumpLayout {
-		j.example, j.found = in, in.page.layout
-	}
+func begunAsPlain(begun *input, found layout) error {
+	return fmt.Errorf("the files have the layout %s, but an earlier run has imported %s as plain rows: pass --layout "+
+		"plain to continue in that way, or --layout %[1]s to restore the records of the remaining rows", found, begun.name)
 }
 
 // checkLayout compares an opened input with the layout of the run. The first one with rows decides an open layout.
 func (j *job) checkLayout(in *input) error {
-	isDump := in.reader.LooksLikeDump
-	switch {
+	switch isDump := in.reader.Dump; {
 	case j.reading.Dumps != rowfile.DetectDumps:
-		if isDump && j.layoutName() == plainLayout {
-			j.keepPlain(dumpLayout)
-		}
+	case isDump && (j.value != "" || j.partition != ""):
+		return fmt.Errorf("%s is a dump of a topic: pass --layout dump if --value and --partition name fields of the "+
+			"records' values, or --layout plain if they name those of the rows", in.name)
 	case j.example == nil:
 		if j.example, j.found = in, plainLayout; isDump {
 			j.found = dumpLayout
 		}
-	case isDump != (j.found == dumpLayout):
+	case isDump == (j.found == dumpLayout):
+	case isDump && j.example.start.records > 0:
+		return begunAsPlain(j.example, dumpLayout)
+	default:
 		dump, other := in, j.example
 		if !isDump {
 			dump, other = other, dump
@@ -158,12 +122,20 @@ func (j *job) checkLayout(in *input) error {
 	return nil
 }
 
-// layoutName returns the layout as the result shows it.
-func (j *job) layoutName() layout {
-	if j.found == keptPlainLayout {
-		return plainLayout
+// checkedRows is the number of a file's first rows that checkPlain examines.
+const checkedRows = 20
+
+// checkPlain fails if a row that looks like a record of a topic would become a value without --layout plain.
+func (j *job) checkPlain(in *input, row *rowfile.Row) error {
+	if j.layout != autoLayout || row.Record != nil || row.Err != nil || !records.LooksLikeRecord(row.Value) {
+		return nil
 	}
-	return j.found
+	advice := "--layout dump restores the records if all rows have the fields of `firn consume -f json`"
+	if in.format != rowfile.JSONLines && in.format != rowfile.JSON {
+		advice = "with it, --key, --value, --time, --partition and --header name the columns of the records"
+	}
+	return fmt.Errorf("%s %d looks like a record of a topic, but the file has no layout that firn knows: %.200s. "+
+		"--layout plain takes each row as a value; %s", in.reader.Unit(), row.Number, row.Value, advice)
 }
 
 // order describes the order in which the inputs are read.
@@ -177,7 +149,7 @@ func (j *job) order() string {
 // noteLayout says how the files are read, unless that is obvious.
 func (j *job) noteLayout() {
 	files := fmt.Sprintf("%s in %s order", human.Count(len(j.inputs), "file"), j.order())
-	switch j.layoutName() {
+	switch j.found {
 	case connectLayout:
 		j.note(fmt.Sprintf("layout connect: %s, from the S3 sink of topic %s", files, j.inputs[0].sink.topic))
 		if j.time == "" && len(j.pending()) > 0 {

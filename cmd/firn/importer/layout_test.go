@@ -141,30 +141,35 @@ func TestLayoutDumpRestoresRecords(t *testing.T) {
 	s.firn("import two rows.json", 1, "there is no topic")
 }
 
-// A topic that an earlier release has filled with envelopes must not get records between them.
-func TestLayoutStaysPlainForATopicWithUnknownRecords(t *testing.T) {
+func TestLayoutDoesNotDependOnTheRecordsOfTheTopic(t *testing.T) {
 	s := newSite(t)
-	line := func(n int) string {
-		return fmt.Sprintf(`{"topic":"t","partition":0,"offset":%d,"tstype":"create","ts":%d,"broker":1,"key":null,"payload":"v%[1]d"}`+"\n",
-			n, time.Now().UnixMilli())
-	}
-	lines := []string{line(0), line(1), line(2), line(3), line(4)}
-	for n, text := range lines {
-		save(t, fmt.Sprint(n), text)
-	}
-	s.firn("topic create t", 0)
-	s.must(s.client.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Value: []byte(strings.TrimSpace(lines[0]))}).FirstErr())
-	for _, args := range []string{"1", "2", "3 --id tonight"} {
-		s.firn("import t "+args, 0, "read as plain rows", "--layout dump")
-	}
-	s.firn("import t 4 --layout dump", 0, "layout dump")
-	s.has("t", "%v", strings.Join(lines[:4], "")+"v4\n")
+	s.firn("topic create t -c retention.ms=-1", 0)
+	s.must(s.client.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Value: []byte("live")}).FirstErr())
+	save(t, "dump", dumpedRow("x", 1))
+	save(t, sinkName("a", 0, 0, ".bin"), "v2\n")
+	s.firn("import t dump", 0, "layout dump")
+	s.firn("import t topics", 0, "layout connect")
+	s.firn("import t dump --id again --value offset", 1, "--layout dump", "--layout plain")
+	s.firn("import t dump --id again --value offset --layout plain --change-mapping", 0)
+	s.has("t", "%v", "live\nv1\nv2\n1\n")
+}
 
-	s.firn("import new 0 --create", 0, "layout dump")
-	s.firn("import new 1", 0, "layout dump")
-	s.firn("import new 2 --id tonight", 0, "layout dump")
-	s.firn("import new 3 --value offset --change-mapping", 0)
-	s.has("new", "%v", "v0\nv1\nv2\n3\n")
+func TestLayoutPlainIsNeededForRowsLikeRecords(t *testing.T) {
+	u := newUser(t)
+	const row = `{"topic":"t","value":"v","timestamp":1700000000000,"partition":0,"offset":0}` + "\n"
+	for name, content := range map[string]string{
+		"rpk.json": row, "late.json": `{"n":1}` + "\n" + row, "mixed.json": dumpedRow("x", 0) + `{"n":1}` + "\n",
+		"table.csv": "Partition,Offset,Key,Value\n0,0,k,v\n",
+	} {
+		save(t, name, content)
+		u.firn("import t --create "+name, 1, "looks like a record of a topic", "--layout plain")
+		u.firn("import plain --create --layout plain "+name, 0)
+	}
+	u.firn("import t rpk.json", 1, "there is no topic t")
+	u.firn("import t rpk.json --create --layout dump", 0)
+	u.has("t", "%d|%v", "1700000000000|v\n")
+	save(t, "ordinary.json", `{"key":"k","value":1,"timestamp":2}`+"\n"+`{"offset":1,"value":2}`+"\n"+`{"topic":"a/b","payload":"on"}`)
+	u.firn("import ordinary ordinary.json --create", 0, "imported 3 records")
 }
 
 func dumpedRow(topic string, offset int) string {
@@ -210,17 +215,17 @@ func TestLayoutConnectRejectsAPatternThatLeavesOutKeys(t *testing.T) {
 	u.has("t", "%k", "k\n")
 }
 
-func TestLayoutStaysPlainAfterAnEmptyFile(t *testing.T) {
-	s := newSite(t)
-	s.firn("topic create t -c retention.ms=-1", 0)
-	save(t, "1.json", dumpedRow("x", 1))
-	save(t, "2.json", "")
-	save(t, "3.json", dumpedRow("x", 3))
-	_, err := s.admin.DeleteGroup(s.Context(), s.imports("t 1.json --layout plain")) // envelopes without a page
-	s.must(err)
-	s.firn("import t 2.json", 0)
-	if got := s.result("t 3.json", 0).Layout; got != plainLayout {
-		t.Errorf("the layout has changed to %s", got)
+func TestLayoutOfABegunImportChangesOnlyWithTheFlag(t *testing.T) {
+	u := newUser(t)
+	save(t, "dumps/1.json", dumpedRow("x", 1))
+	save(t, sinkName("a", 0, 0, ".json"), `{"n":1}`+"\n")
+	u.firn("import dumps dumps --create --layout plain", 0)
+	u.firn("import topics topics --create --layout plain", 0)
+	save(t, "dumps/2.json", dumpedRow("x", 2))
+	save(t, sinkName("a", 0, 1, ".json"), `{"n":2}`+"\n")
+	for _, line := range []string{"import dumps dumps", "import topics topics"} {
+		u.firn(line, 1, "an earlier run has imported", "--layout plain")
+		u.firn(line+" --layout plain", 0, "imported 1 record", "1 in earlier runs")
 	}
 }
 

@@ -156,8 +156,9 @@ func TestImportOfAnEarlierReleaseIsFinishedAsItBegan(t *testing.T) {
 		save(t, "d/t+0+9.json", "[7]\n")
 		s.begunBefore("d/t+0+1.json", []string{"[1]", "[2]"}, nil, true)
 		s.begunBefore("d/t+0+5.json", committed, []string{"[aborted]"}, false)
-		const line = "t d --input-format jsonl"
-		result := s.result(line, 0, "an earlier release has begun")
+		s.firn("import t d --input-format jsonl", 1, "an earlier release has begun", "--layout plain")
+		const line = "t d --input-format jsonl --layout plain"
+		result := s.result(line, 0)
 		if result.Layout != plainLayout || result.Earlier != int64(2+len(committed)) || result.Files[1].Group != s.oldGroup("t", "d/t+0+5.json") {
 			t.Errorf("%+v", result)
 		}

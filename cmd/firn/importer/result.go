@@ -96,7 +96,7 @@ func (p *preview) add(record *kgo.Record) {
 // result reports what is committed. Unless the run is complete, it ends with the first unfinished file.
 func (j *job) result(complete bool) *imported {
 	result := &imported{Topic: j.topic.name, Bytes: j.sent.bytes, Files: make([]importedFile, 0, len(j.inputs)),
-		Layout: j.layoutName(), Order: j.order(), TransactionalID: j.runName, DryRun: j.dryRun, Skipped: j.skipped}
+		Layout: j.found, Order: j.order(), TransactionalID: j.runName, DryRun: j.dryRun, Skipped: j.skipped}
 	if j.dryRun {
 		result.TransactionalID, result.Preview, j.sent.Partitions = "", &j.sent.preview, j.topic.partitions
 	}

@@ -44,12 +44,11 @@ type job struct {
 	singles   map[*input]*ledger // the version 1 positions
 	counted   []marks            // the offset ranges of all positions that the run has read
 
-	found       layout // the layout in which the inputs are read; empty while that is open
-	example     *input // the input that has decided between plain and dump
-	warnOfPlain bool   // the layout is plain only because of the topic's earlier records
-	dumpTopic   atomic.Pointer[string]
-	sizing      bool // the partitions that the rows name decide those of a new topic
-	samples     rowfile.Samples
+	found     layout // the layout in which the inputs are read; empty while that is open
+	example   *input // the input that has decided between plain and dump
+	dumpTopic atomic.Pointer[string]
+	sizing    bool // the partitions that the rows name decide those of a new topic
+	samples   rowfile.Samples
 
 	sent        tally // of the records that this run has committed
 	doubt       *doubtfulCommit
@@ -107,7 +106,7 @@ func (j *job) start(ctx context.Context) (p *producer, err error) {
 	switch {
 	case j.dryRun:
 		err = j.settleProgress(reader, h.pages, h.used)
-	case j.found == dumpLayout, slices.ContainsFunc(j.inputs, func(in *input) bool { return in.stream == nil }):
+	case slices.ContainsFunc(j.inputs, func(in *input) bool { return in.stream == nil }):
 		err = j.retryOutages(ctx, j.note, func() (err error) {
 			p, err = j.claim(ctx, reader)
 			return err
@@ -137,14 +136,16 @@ func (j *job) examine(ctx context.Context, reader *producer, exists bool) (h his
 			return h, found, err
 		}
 	}
-	if err := j.chooseLayout(ctx, h); err != nil {
+	if err := j.chooseLayout(ctx); err != nil {
 		return h, found, err
 	}
 	j.findTwins()
 	if h.used, err = j.match(ctx, h.pages); err != nil {
 		return h, found, err
 	}
-	j.recallLayout()
+	if err := j.recallLayout(); err != nil {
+		return h, found, err
+	}
 	j.sizing = !exists && j.partitions == -1
 	if found, err = j.survey(ctx); err != nil {
 		return h, found, err

@@ -218,8 +218,11 @@ func (j *job) surveyFirstRows(in *input, piece *rowfile.Piece, found *survey) er
 			fault = cmp.Or(fault, fmt.Errorf("%s %d: %w", reader.Unit(), row.Number, err))
 			return nil
 		}
-		good++
-		if found.add(record.Timestamp, record.Partition); alike && !slices.Contains(fields.present, false) {
+		found.add(record.Timestamp, record.Partition)
+		if good++; good <= checkedRows {
+			return cmp.Or(j.checkPlain(in, row), j.checkDumpTopic(in, row))
+		}
+		if alike && !slices.Contains(fields.present, false) {
 			return errEnough
 		}
 		return j.checkDumpTopic(in, row)
