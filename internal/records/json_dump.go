@@ -160,7 +160,7 @@ func recordMembers(object []byte) (has int) {
 	return has
 }
 
-// ParseDump converts a row of a dump to a record, which may alias text. Its timestamp is zero if it has none. SchemasOf
+// ParseDump converts a row of a dump to a record, which may alias text. Its timestamp is -1 if it has none. SchemasOf
 // tells whether its key or value is JSON that was decoded with a schema.
 func ParseDump(text []byte) (record *kgo.Record, err error) {
 	var d dumpRow
@@ -184,7 +184,7 @@ func ParseDump(text []byte) (record *kgo.Record, err error) {
 		return nil, err
 	}
 	if !HasTimestamp(record.Timestamp) {
-		record.Timestamp = time.Time{}
+		record.Timestamp = time.UnixMilli(noTimestamp)
 	}
 	return record, nil
 }

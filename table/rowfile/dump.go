@@ -92,6 +92,15 @@ func (r *Reader) decodeDump() func(*Piece, *rawRow, *Row) error {
 	}
 }
 
+// Lacks reports whether the row does not have the field with the given name and index, not even as null.
+func (row *Row) Lacks(name string, index int) bool {
+	if row.Fields[index] != nil {
+		return false
+	}
+	value := bytes.TrimSpace(row.Value)
+	return !bytes.HasPrefix(value, []byte("{")) || lookUp(value, []byte(name)) == nil
+}
+
 // pickInValue makes value the row's value, and picks the fields from it. All fields of a tombstone are null.
 func (p picker) pickInValue(value []byte, row *Row) error {
 	if row.Value = value; value != nil && len(p) > 0 && !p.pick(bytes.TrimSpace(value), row.Fields) {

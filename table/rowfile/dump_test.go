@@ -29,7 +29,7 @@ func dumpRows(content string, options Options) ([]string, error) {
 			return "plain"
 		}
 		moment := "none"
-		if !row.Record.Timestamp.IsZero() {
+		if row.Record.Timestamp.UnixMilli() != -1 {
 			moment = fmt.Sprint(row.Record.Timestamp.UnixMilli())
 		}
 		return fmt.Sprintf("%s %d %s %s", row.Record.Topic, row.Record.Partition, moment, recordText(row))

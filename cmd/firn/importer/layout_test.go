@@ -254,3 +254,19 @@ func TestLayoutOfAnAmbiguousBucketIsRejectedAgain(t *testing.T) {
 		}
 	}
 }
+
+func TestAbsentFieldsAndTimestampsStayAbsent(t *testing.T) {
+	u := newUser(t)
+	save(t, "rows.json", `{"v":"a","h":"1","k":"x"}`+"\n"+`{"v":"b"}`+"\n"+`{"v":null,"h":null}`+"\n"+`{"k":"x"}`+"\n")
+	u.firn("import t rows.json --create --key k --value v --header h", 3, "line 4: it has no field v", "imported 3 records")
+	got := u.firn("consume t -o :end -f json", 0)
+	for _, want := range []string{`"key":null,"value":"b","headers":[]`, `"value":null,"headers":[{"key":"h","value":null}]`} {
+		if !strings.Contains(got, want) {
+			t.Errorf("no record has %s:\n%s", want, got)
+		}
+	}
+	save(t, "dump", strings.Replace(dumpedRow("x", 0), "1700000000000", "-1", 1))
+	u.firn("import copy dump --create --dry-run", 0, "timestamps: none")
+	u.firn("import copy dump --create", 0)
+	u.has("copy", "%d|%v", "-1|v0\n")
+}

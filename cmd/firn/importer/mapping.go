@@ -80,21 +80,8 @@ func (m *mapping) apply(in *input, row *rowfile.Row, record *kgo.Record) (err er
 	if row.Value == nil && (in.sink != nil || in.reader.Dump) {
 		return nil // a tombstone has no fields
 	}
-	if m.key != noField {
-		record.Key = row.Fields[m.key]
-	}
-	if m.value != noField {
-		record.Value = row.Fields[m.value]
-	}
-	for _, header := range m.headers {
-		record.Headers = append(record.Headers, kgo.RecordHeader{Key: header.name, Value: row.Fields[header.field]})
-	}
-	if m.partition != noField {
-		partition, err := strconv.ParseUint(string(row.Fields[m.partition]), 10, 31)
-		if err != nil {
-			return fmt.Errorf("field %s: %.60q is not a partition", m.fields[m.partition], row.Fields[m.partition])
-		}
-		record.Partition = int32(partition)
+	if err := m.takeFields(row, record); err != nil {
+		return err
 	}
 	switch {
 	case m.time == noField && record.Timestamp.IsZero():
@@ -110,6 +97,32 @@ func (m *mapping) apply(in *input, row *rowfile.Row, record *kgo.Record) (err er
 	// Reject a time that would overflow when kgo converts it to int64 nanoseconds.
 	if seconds := record.Timestamp.Unix(); max(seconds, -seconds) >= math.MaxInt64/int64(time.Second) {
 		return fmt.Errorf("its time %s is not between the years 1678 and 2261", timeText(record.Timestamp))
+	}
+	return nil
+}
+
+// takeFields sets the parts of a record that flags name, except for its time.
+func (m *mapping) takeFields(row *rowfile.Row, record *kgo.Record) error {
+	if m.key != noField {
+		record.Key = row.Fields[m.key]
+	}
+	if m.value != noField {
+		if row.Lacks(m.fields[m.value], m.value) { // null would be a tombstone, which deletes its key
+			return fmt.Errorf("it has no field %s for the value", m.fields[m.value])
+		}
+		record.Value = row.Fields[m.value]
+	}
+	for _, header := range m.headers {
+		if !row.Lacks(m.fields[header.field], header.field) {
+			record.Headers = append(record.Headers, kgo.RecordHeader{Key: header.name, Value: row.Fields[header.field]})
+		}
+	}
+	if m.partition != noField {
+		partition, err := strconv.ParseUint(string(row.Fields[m.partition]), 10, 31)
+		if err != nil {
+			return fmt.Errorf("field %s: %.60q is not a partition", m.fields[m.partition], row.Fields[m.partition])
+		}
+		record.Partition = int32(partition)
 	}
 	return nil
 }

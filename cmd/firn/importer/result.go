@@ -65,8 +65,9 @@ type preview struct {
 	Oldest *time.Time `json:"oldest"`
 	Newest *time.Time `json:"newest"`
 
-	keyless bool // a record has no key
-	keyed   bool // a record has one
+	keyless  bool // a record has no key
+	keyed    bool // a record has one
+	timeless bool // some records stay without a timestamp
 }
 
 // tally sums up records. Only a dry run fills its preview.
@@ -82,6 +83,7 @@ func (p *preview) add(record *kgo.Record) {
 		p.ByPartition[record.Partition]++
 	}
 	if !records.HasTimestamp(record.Timestamp) {
+		p.timeless = p.timeless || !record.Timestamp.IsZero()
 		return
 	}
 	if p.Oldest == nil {
@@ -163,6 +165,8 @@ func (p *preview) text() string {
 	times := "those of the import"
 	if p.Oldest != nil {
 		times = timeText(*p.Oldest) + " to " + timeText(*p.Newest)
+	} else if p.timeless {
+		times = "none"
 	}
 	var counts []string
 	for n, partition := range slices.Sorted(maps.Keys(p.ByPartition)) {
