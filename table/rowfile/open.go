@@ -71,7 +71,9 @@ func (r *Reader) open(in io.Reader) error {
 }
 
 // hasRawValues reports whether the content of a compressed file may start like anything.
-func (r *Reader) hasRawValues() bool { return r.sink != nil && r.sink.text == Bytes }
+func (r *Reader) hasRawValues() bool {
+	return r.sink != nil && (r.sink.text == Bytes || r.sink.text == wholeFile)
+}
 
 // unpacked is an input without its layers of compression.
 type unpacked struct {

@@ -54,6 +54,11 @@ type Options struct {
 	// Cache should be the same for all files of an import. If it is nil, the Reader shares nothing.
 	Cache *Cache
 
+	// These fields, and Columns, apply to OpenSink.
+	Sink      *SinkLayout
+	Base64    []string // the parts that the sink has encoded: key, value and headers; nil for its default
+	Separator []byte   // ends each value in a file of bytes; nil for a line feed outside indented JSON
+
 	// The remaining fields apply only to CSV.
 	Delimiter  byte
 	HeaderLine int64           // the header's line number, counted from 1
@@ -109,7 +114,7 @@ func (p *Piece) EndsText() bool { return p.rows[len(p.rows)-1].last }
 type Reader struct {
 	Format   string
 	Exported bool // true if the input holds exported Kafka records, so that Row.Record is set
-	Dump     bool // true if the input is read as a dump, so that Row.Record also has the topic from which it was dumped
+	Dump     bool // true if the input is read as a dump or as a sink's envelopes; Row.Record may have a topic
 
 	options   Options
 	size      int                // of the input, up to sampleBytes; 0 if it is unknown

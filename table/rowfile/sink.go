@@ -1,6 +1,7 @@
 package rowfile
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -8,10 +9,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/firnlog/firn/internal/jsonscan"
 	"github.com/firnlog/firn/internal/records"
 )
 
-// OpenSink returns a Reader for one file of Kafka Connect's S3 sink, whose base name is name. keys and headers are the
+// OpenSink returns a Reader for one file of the S3 sink Options.Sink, whose base name is name. keys and headers are the
 // .keys and .headers files beside it, or nil. For tombstones the sink writes no file of values: then values is nil, and
 // name is that of keys.
 //
@@ -21,8 +23,12 @@ func OpenSink(values, keys, headers io.Reader, name string, options Options) (_ 
 	if values == nil && keys == nil {
 		return nil, errors.New("it has neither a file of values nor a .keys file")
 	}
-	r := newReader(Options{Fields: options.Fields, Cache: options.Cache})
-	s := &sink{}
+	r := newReader(Options{Sink: options.Sink, Base64: options.Base64, Separator: options.Separator,
+		Columns: options.Columns, Fields: options.Fields, Cache: options.Cache})
+	s := &sink{reader: r, fields: newPicker(options.Fields)}
+	if options.Sink.envelope != nil { // each format has its own way to tell bytes from text
+		r.options.Fields = slices.Concat(options.Fields, []string{keyField, valueField})
+	}
 	defer func() {
 		if r.closers = append(r.closers, closerFunc(s.close)); err != nil {
 			r.Close()
@@ -41,19 +47,20 @@ func OpenSink(values, keys, headers io.Reader, name string, options Options) (_ 
 	if values == nil {
 		r.Format, r.decode = s.keys.reader.Format, func(*Piece, *rawRow, *Row) error { return nil }
 		r.fillWith(s.keys.tombstone)
-		s.lead, s.keys = s.keys, nil
-	} else {
-		if err := r.openSinkFile(values, sinkFormatOf(name)); err != nil {
-			return nil, err
-		}
-		r.decode = r.decodeSinkValue(r.decode)
+		s.lead, s.keys, r.sink = s.keys, nil, new(sinkFormat)
+	} else if err := r.openSinkFile(values, options.Sink.formatOf(name)); err != nil {
+		return nil, err
 	}
-	s.values, r.fill, r.Exported = r.fill, s.fill, true
+	s.values, s.stored = r.fill, r.decode
+	r.fill, r.decode, r.Exported, r.options.Fields = s.fill, s.decode, true, options.Fields
 	return r, nil
 }
 
 // sink pairs the rows of a file of values with those of its companions.
 type sink struct {
+	reader        *Reader
+	fields        picker
+	stored        func(*Piece, *rawRow, *Row) error // decodes a row of the file's format
 	values        func(*Piece) error
 	keys, headers *companion // nil if absent
 	lead          *companion // the .keys file, if it stands in for the values
@@ -109,6 +116,10 @@ func (s *sink) pair(p *Piece) error {
 		}
 		return err
 	}
+	if e := s.reader.options.Sink.envelope; s.rows == 0 && e != nil && s.reader.Format != Bytes {
+		first := slices.IndexFunc(p.rows, func(raw rawRow) bool { return jsonscan.Valid(raw.text) })
+		_, s.reader.Dump = e.scan(p.rows[max(first, 0)].text)
+	}
 	all := make([]kgo.Record, len(p.rows))
 	for i := range p.rows {
 		raw := &p.rows[i]
@@ -144,17 +155,41 @@ func (s *sink) end() error {
 	return io.EOF
 }
 
-// decodeSinkValue extends the decoding of the file's format, so that it also sets the record's value.
-func (r *Reader) decodeSinkValue(decode func(*Piece, *rawRow, *Row) error) func(*Piece, *rawRow, *Row) error {
-	fields := newPicker(r.options.Fields)
-	return func(p *Piece, raw *rawRow, row *Row) (err error) {
-		if err := decode(p, raw, row); err != nil {
-			return err
-		}
-		if r.Format == Avro && raw.text[0] != '{' {
-			err = fields.pickInValue(contentOf(raw), row)
-		}
-		row.Record.Value = row.Value
+// decode completes the record of a row, and picks the fields from its value.
+func (s *sink) decode(p *Piece, raw *rawRow, row *Row) error {
+	r, wanted := s.reader, row.Fields
+	if r.options.Sink.envelope != nil {
+		row.Fields = make([][]byte, len(wanted)+2)
+	}
+	err := s.stored(p, raw, row)
+	parts := row.Fields[len(wanted):]
+	if copy(wanted, row.Fields); err != nil {
+		row.Fields = wanted
 		return err
 	}
+	if row.Fields = wanted; r.options.Base64 != nil {
+		row.Record = new(*row.Record) // the piece may be decoded again
+	}
+	record := row.Record
+	switch {
+	case s.lead != nil:
+	case r.Dump:
+		err = r.options.Sink.envelope.unwrap(raw.text, parts[0], parts[1], record)
+	case r.sink.cells != nil:
+		err = r.sink.cells.read(raw.text, record)
+	case r.Format == Bytes:
+		record.Value = raw.text
+	case bytes.TrimSpace(raw.text)[0] != '{' && (r.Format == Avro || bytes.TrimSpace(raw.text)[0] == '"'):
+		record.Value = contentOf(raw)
+	default:
+		record.Value = row.Value
+		return decodeParts(r.options.Base64, record)
+	}
+	if err == nil && r.sink.cells == nil {
+		err = decodeParts(r.options.Base64, record)
+	}
+	if clear(row.Fields); err != nil {
+		return err
+	}
+	return s.fields.pickInValue(record.Value, row)
 }

@@ -33,7 +33,7 @@ type sinkCase struct {
 
 func (c sinkCase) read() ([]string, error) {
 	r, err := OpenSink(c.values, c.keys, c.headers, "t+0+0000000000"+c.extension,
-		Options{Fields: c.fields, Constants: []Constant{{Name: "partition"}}, Dumps: DetectDumps})
+		Options{Sink: SinkLayouts()[0], Fields: c.fields, Constants: []Constant{{Name: "partition"}}, Dumps: DetectDumps})
 	return describeRows(r, err, func(row *Row) string {
 		if !r.Exported || row.Text == nil || row.Record.Partition != records.AnyPartition || !row.Record.Timestamp.IsZero() {
 			return fmt.Sprintf("%+v", row)
@@ -59,7 +59,7 @@ func TestSinkValuesStayUnchanged(t *testing.T) {
 	}
 	for name, c := range map[string]sinkCase{
 		"JSON": {extension: ".json", values: unnamed("[1, 2]\n \"a,b\" \n1.0\nnull\n# c\n\n{\"a\" : 1}\r\n{}"), rows: `null "[1, 2]"
-null " \"a,b\" "
+null "a,b"
 null "1.0"
 null null
 bad 5: it is not JSON

@@ -36,14 +36,15 @@ type companionRow struct {
 
 // openCompanion opens a file that belongs to the file of values with the given name.
 func (r *Reader) openCompanion(in io.Reader, name, part string) (*companion, error) {
-	c := &companion{name: "its " + part + " file", part: part, reader: newReader(Options{Cache: r.options.Cache})}
+	options := Options{Sink: r.options.Sink, Separator: r.options.Separator, Cache: r.options.Cache}
+	c := &companion{name: "its " + part + " file", part: part, reader: newReader(options)}
 	format := sinkFormat{detect: true}
 	if named, ok := in.(interface{ Name() string }); ok {
 		c.name = filepath.Base(named.Name())
-		format = sinkFormatOf(c.name)
+		format = options.Sink.formatOf(c.name)
 	} else if part == headersPart {
 		format.text = JSONLines
-	} else if sinkFormatOf(name).text == Bytes {
+	} else if options.Sink.formatOf(name).text == Bytes {
 		format.text = Bytes
 	}
 	format.keys = part == keysPart

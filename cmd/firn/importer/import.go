@@ -34,6 +34,7 @@ const (
 type request struct {
 	reading                      rowfile.Options
 	encoding, delimiter, decimal string
+	separator                    string
 	types                        []string
 	noDirectoryFields            bool
 	layout                       layout
@@ -72,8 +73,8 @@ func Command() *cobra.Command {
 			"pattern, or - for standard input. Files are read in natural order, so 9.json precedes 10.json. A\n" +
 			"directory such as year=2013 adds that field to the rows below it.\n\n" +
 			"Archives of topics get their keys, values, timestamps, headers and partitions back, as far as they\n" +
-			"have them. These are the files of firn export, the trees of Kafka Connect's S3 sink (layout connect),\n" +
-			"and the output of firn consume -f json or kcat -J (layout dump).\n\n" +
+			"have them. These are the files of firn export, the trees of the S3 sinks of Confluent, Aiven and\n" +
+			"Lenses, and the output of firn consume -f json or kcat -J.\n\n" +
 			"After a failure, run the same command again: it resumes where it stopped, and read_committed\n" +
 			"consumers see each row once. The cluster recognizes a file by its content, and an object by its key,\n" +
 			"size and ETag, as long as the topic exists (Apache Kafka: for a week after the last run that named it).\n" +
@@ -120,8 +121,12 @@ func Command() *cobra.Command {
 
 func (r *request) addReadingFlags(flags *pflag.FlagSet) {
 	flags.StringVar((*string)(&r.layout), "layout", string(autoLayout),
-		"auto; connect for the tree of Kafka Connect's S3 sink; dump for the output of firn consume -f json or kcat -J; "+
-			"or plain to take each row as a value")
+		"auto; connect, aiven or lenses for the S3 sink of Confluent, Aiven or Lenses; dump for the output of "+
+			"firn consume -f json or kcat -J; or plain to take each row as a value")
+	flags.StringSliceVar(&r.reading.Base64, "base64", nil,
+		"S3 sink: the parts that it wrote in Base64, of key, value and headers, or none (default all in Aiven's CSV)")
+	flags.StringVar(&r.separator, "separator", "",
+		`S3 sink: its format.bytearray.separator, such as '\r\n' (default a line feed outside indented JSON)`)
 	flags.StringVar(&r.reading.Format, "input-format", "",
 		"csv, jsonl, json, or lines to take each line as a value (default detected from the content and the name)")
 	flags.StringVar(&r.encoding, "encoding", "",
@@ -132,7 +137,7 @@ func (r *request) addReadingFlags(flags *pflag.FlagSet) {
 	flags.Int64Var(&r.reading.HeaderLine, "header-line", 0,
 		"CSV: line with the column names (default the first below any title)")
 	flags.StringSliceVar(&r.reading.Columns, "columns", nil,
-		"CSV: column names for a file without a header; with --header-line they replace the file's")
+		"CSV: column names for a file without a header, or of Aiven's sink; with --header-line they replace the file's")
 	flags.StringSliceVar(&r.types, "types", nil,
 		"CSV: text, number or boolean for all columns, or COLUMN=TYPE,… (default detected from the first rows)")
 	flags.StringVar(&r.decimal, "decimal", "", "CSV: decimal separator: comma for 1.234,5, or point for 1,234.5")
@@ -214,8 +219,8 @@ func (j *job) settle(given func(flag string) bool) (err error) {
 }
 
 func (r *request) settleReading() (err error) {
-	if !slices.Contains(layoutNames(), string(r.layout)) {
-		return fmt.Errorf("unknown --layout %q: use auto, plain, connect or dump", r.layout)
+	if err := r.settleLayout(); err != nil {
+		return err
 	}
 	if !slices.Contains([]string{"", rowfile.CSV, rowfile.JSONLines, rowfile.JSON, rowfile.Lines}, r.reading.Format) {
 		return fmt.Errorf("unknown --input-format %q: use csv (with any delimiter), jsonl, json or lines", r.reading.Format)

@@ -22,7 +22,7 @@ type input struct {
 	argument  int     // the index of the argument that names it; after all others for the files of an export
 	files     []*file // empty for a stream, which can be read only once
 	stream    func() (io.ReadCloser, error)
-	sink      *sinkFile // nil unless the layout is connect
+	sink      *sinkFile // nil unless the layout is that of a sink
 	warning   string    // a warning for the user if the file belongs to a Delta Lake, Hudi or Iceberg table
 	constants []rowfile.Constant
 	format    string // empty until the input has been opened

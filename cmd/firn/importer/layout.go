@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/firnlog/firn/internal/human"
 	"github.com/firnlog/firn/internal/records"
@@ -24,7 +25,30 @@ const (
 )
 
 func layoutNames() []string {
-	return []string{string(autoLayout), string(plainLayout), string(connectLayout), string(dumpLayout)}
+	names := []string{string(autoLayout), string(plainLayout), string(dumpLayout)}
+	for _, sink := range rowfile.SinkLayouts() {
+		names = append(names, sink.Name)
+	}
+	return names
+}
+
+// settleLayout validates and parses the flags about layouts.
+func (r *request) settleLayout() (err error) {
+	if names := layoutNames(); !slices.Contains(names, string(r.layout)) {
+		return fmt.Errorf("unknown --layout %q: use one of %s", r.layout, strings.Join(names, ", "))
+	}
+	for _, part := range r.reading.Base64 {
+		if !slices.Contains([]string{"key", "value", "headers", "none"}, part) {
+			return fmt.Errorf("unknown --base64 %q: use key, value, headers or none", part)
+		}
+	}
+	if r.separator == "" {
+		return nil
+	}
+	if r.reading.Separator, err = records.Unescape(r.separator); err != nil {
+		return fmt.Errorf("--separator: %w", err)
+	}
+	return nil
 }
 
 // history is what the topic shows of earlier imports.
@@ -51,16 +75,19 @@ func (j *job) readHistory(p *producer) (h history, err error) {
 func (j *job) chooseLayout(ctx context.Context) (err error) {
 	j.reading.RejectCutRow = j.layout == plainLayout || len(j.singles) > 0
 	sortNaturally(j.inputs)
-	names := newSinkNames()
+	var sink *rowfile.SinkLayout
+	layouts := rowfile.SinkLayouts()
+	if at := slices.IndexFunc(layouts, func(l *rowfile.SinkLayout) bool { return layout(l.Name) == j.layout }); at >= 0 {
+		sink = layouts[at]
+	} else if j.layout == autoLayout {
+		sink, err = j.detectSink(ctx)
+	}
 	switch {
-	case j.layout == connectLayout, j.layout == autoLayout && slices.ContainsFunc(j.inputs, names.detect):
-		if j.found = connectLayout; len(j.singles) > 0 {
-			return errors.New("an earlier release has begun to import these files as plain rows: pass --layout plain " +
-				"to continue, or import them into a new topic")
-		}
-		if j.inputs, err = names.group(j.inputs); err == nil && !j.force {
-			err = j.checkOmitted(ctx)
-		}
+	case err != nil:
+	case sink != nil:
+		return j.useSink(ctx, sink)
+	case j.reading.Base64 != nil || j.reading.Separator != nil:
+		return errors.New("--base64 and --separator apply only to the files of an S3 sink: name it with --layout")
 	case j.layout == autoLayout:
 		j.reading.Dumps = rowfile.DetectDumps
 	case j.layout == dumpLayout:
@@ -130,7 +157,7 @@ func (j *job) checkPlain(in *input, row *rowfile.Row) error {
 	if j.layout != autoLayout || row.Record != nil || row.Err != nil || !records.LooksLikeRecord(row.Value) {
 		return nil
 	}
-	advice := "--layout dump restores the records if all rows have the fields of `firn consume -f json`"
+	advice := "--layout dump, aiven or lenses restores the records of `firn consume -f json` or of that S3 sink"
 	if in.format != rowfile.JSONLines && in.format != rowfile.JSON {
 		advice = "with it, --key, --value, --time, --partition and --header name the columns of the records"
 	}
@@ -140,7 +167,7 @@ func (j *job) checkPlain(in *input, row *rowfile.Row) error {
 
 // order describes the order in which the inputs are read.
 func (j *job) order() string {
-	if j.found == connectLayout {
+	if j.reading.Sink != nil && j.inputs[0].sink.topic != "" {
 		return "partition and offset"
 	}
 	return "natural"
@@ -149,18 +176,24 @@ func (j *job) order() string {
 // noteLayout says how the files are read, unless that is obvious.
 func (j *job) noteLayout() {
 	files := fmt.Sprintf("%s in %s order", human.Count(len(j.inputs), "file"), j.order())
-	switch j.found {
-	case connectLayout:
-		j.note(fmt.Sprintf("layout connect: %s, from the S3 sink of topic %s", files, j.inputs[0].sink.topic))
-		if j.time == "" && len(j.pending()) > 0 {
+	switch sink := j.reading.Sink; {
+	case sink != nil:
+		if topic := j.inputs[0].sink.topic; topic != "" {
+			files += ", from the S3 sink of topic " + topic
+		}
+		j.note(fmt.Sprintf("layout %s: %s", sink.Name, files))
+		if j.time == "" && len(j.pending()) > 0 && !j.sinkSample.Timed {
 			j.note("warning: the sink's files have no timestamps, so the records get the time of the import; " +
 				"--time FIELD takes it from the values")
 		}
-		if slices.ContainsFunc(j.pending(), (*input).hasTombstones) {
+		if j.sinkSample.Strings && !slices.Contains(j.reading.Base64, "value") {
+			j.note("a line that is a JSON string, as StringConverter causes, gives its content as the value")
+		}
+		if slices.ContainsFunc(j.pending(), func(in *input) bool { return in.sink.tombstones }) {
 			j.note("warning: the sink stores tombstones apart from other records and without their offsets, so a " +
 				"tombstone may arrive before or after a value that it did not precede or follow")
 		}
-	case dumpLayout:
+	case j.found == dumpLayout:
 		j.note("layout dump: " + files + ", with the records of a topic")
 	default:
 		if len(j.inputs) > 1 || j.dryRun {

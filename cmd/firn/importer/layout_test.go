@@ -41,7 +41,7 @@ func TestOrderIsNaturalWithinAnArgument(t *testing.T) {
 	u.has("natural", "%v", "z\nd/9/b\nd/10/a\nd/4999\nd/14999\n")
 	u.firn("import plain z.json d --create --value f --layout plain", 0, "in natural order")
 	u.has("plain", "%v", "z\nd/9/b\nd/10/a\nd/4999\nd/14999\n")
-	u.firn("import plain d --layout tree", 2, "auto, plain, connect or dump")
+	u.firn("import plain d --layout tree", 2, "auto, plain, dump, connect, aiven, lenses")
 }
 
 func sinkName(folder string, partition, offset int, ending string) string {

@@ -74,7 +74,7 @@ func (m *mapping) apply(in *input, row *rowfile.Row, record *kgo.Record) (err er
 			record.Partition = was.Partition
 		}
 	}
-	if in.sink != nil && !m.repartition {
+	if in.sink != nil && !m.repartition && record.Partition == records.AnyPartition {
 		record.Partition = in.sink.partition
 	}
 	if row.Value == nil && (in.sink != nil || in.reader.Dump) {

@@ -44,11 +44,12 @@ type job struct {
 	singles   map[*input]*ledger // the version 1 positions
 	counted   []marks            // the offset ranges of all positions that the run has read
 
-	found     layout // the layout in which the inputs are read; empty while that is open
-	example   *input // the input that has decided between plain and dump
-	dumpTopic atomic.Pointer[string]
-	sizing    bool // the partitions that the rows name decide those of a new topic
-	samples   rowfile.Samples
+	found      layout             // the layout in which the inputs are read; empty while that is open
+	example    *input             // the input that has decided between plain and dump
+	sinkSample rowfile.SinkSample // of the first file of a sink that is still to be sent
+	dumpTopic  atomic.Pointer[string]
+	sizing     bool // the partitions that the rows name decide those of a new topic
+	samples    rowfile.Samples
 
 	sent        tally // of the records that this run has committed
 	doubt       *doubtfulCommit
@@ -77,7 +78,7 @@ func (j *job) run(ctx context.Context) (*imported, error) {
 		j.reportStop()
 	}
 	j.progress.End()
-	j.warnOfOverlap()
+	j.compareOffsets()
 	result := j.result(err == nil)
 	if err != nil {
 		return result, err
@@ -144,6 +145,9 @@ func (j *job) examine(ctx context.Context, reader *producer, exists bool) (h his
 		return h, found, err
 	}
 	if err := j.recallLayout(); err != nil {
+		return h, found, err
+	}
+	if err := j.checkSink(ctx); err != nil {
 		return h, found, err
 	}
 	j.sizing = !exists && j.partitions == -1

@@ -3,83 +3,113 @@ package importer
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"path/filepath"
-	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 
+	"github.com/firnlog/firn/internal/records"
 	"github.com/firnlog/firn/table/archive"
 	"github.com/firnlog/firn/table/rowfile"
 )
 
-// sinkFile is a file that Kafka Connect's S3 sink has written: TOPIC+PARTITION+OFFSET.EXT.
+// sinkFile is a file that an S3 sink has written.
 type sinkFile struct {
-	topic                 string
+	topic                 string // empty if the name has neither a topic, nor a partition, nor an offset
 	partition             int32
-	offset                int64 // of the first record
-	values, keys, headers *file // each may be nil; a file of tombstones has no values
+	offset                int64 // of the first record, or in some layouts of the last
+	room                  int64 // the most records that the offset of its neighbour allows, or unknownRoom
+	values, keys, headers *file // each may be nil
+	tombstones            bool  // it has the keys of tombstones, and no values
 }
 
-// sinkNames parses the names of a sink's files.
-type sinkNames struct{ pattern *regexp.Regexp }
-
-func newSinkNames() sinkNames {
-	return sinkNames{regexp.MustCompile(`^([A-Za-z0-9._-]+)\+(\d{1,6})\+(\d{1,19})(\.keys|\.headers)?(\..*)?$`)}
-}
-
-func (n sinkNames) parts(in *input) []string {
-	if base := filepath.Base(in.name); len(in.files) == 1 && strings.Contains(base, "+") {
-		return n.pattern.FindStringSubmatch(base)
+// useSink joins each file of values with those of its keys and headers, and sorts them by partition and offset.
+func (j *job) useSink(ctx context.Context, sink *rowfile.SinkLayout) (err error) {
+	if j.found, j.reading.Sink = layout(sink.Name), sink; len(j.singles) > 0 {
+		return errors.New("an earlier release has begun to import these files as plain rows: pass --layout plain " +
+			"to continue, or import them into a new topic")
 	}
-	return nil
+	_, _, evidence := j.likeliestSink([]*rowfile.SinkLayout{sink})
+	other, in, most := j.likeliestSink(rowfile.SinkLayouts())
+	if evidence == rowfile.NoEvidence && most >= rowfile.Likely {
+		return fmt.Errorf("%s is named like a file of the S3 sink of %s: pass --layout %s", in.name, other.Maker, other.Name)
+	}
+	named := evidence != rowfile.NoEvidence || !sink.AnyName
+	if j.inputs, err = groupSinkFiles(sink, j.inputs, named); err != nil || !named {
+		return err
+	}
+	slices.SortStableFunc(j.inputs, func(a, b *input) int {
+		return cmp.Or(cmp.Compare(a.sink.partition, b.sink.partition), cmp.Compare(a.sink.offset, b.sink.offset))
+	})
+	measureRoom(j.inputs, sink.LastOffset)
+	findTombstones(j.inputs)
+	if err := checkCompanions(j.inputs); err != nil || j.force || j.found != connectLayout {
+		return err
+	}
+	return j.checkOmitted(ctx)
 }
 
-// detect reports whether the name shows that a sink has written the file. The sink's extension and the ten digits of
-// its offsets can be configured, so one of them suffices, unless the partition looks like a year.
-func (n sinkNames) detect(in *input) bool {
-	parts := n.parts(in)
-	return parts != nil && (len(parts[3]) >= 10 || len(parts[2]) < 4 &&
-		slices.Contains([]string{".json", ".avro", ".parquet", ".bin"}, strings.TrimSuffix(parts[5], ".gz")))
-}
-
-// group joins each file of values with those of its keys and headers, and sorts them by partition and offset.
-func (n sinkNames) group(files []*input) ([]*input, error) {
-	var inputs []*input
+func groupSinkFiles(sink *rowfile.SinkLayout, files []*input, named bool) (inputs []*input, err error) {
 	byStem := map[string]*input{}
 	for _, one := range files {
-		parts := n.parts(one)
-		if parts == nil {
-			return nil, fmt.Errorf("%s: it is not named like a file of Kafka Connect's S3 sink (TOPIC+PARTITION+OFFSET.EXT). "+
-				"Leave it out with a pattern such as 'DIR/**/*+*+*', or pass --layout plain to take all rows as values", one.name)
+		name, ok := rowfile.SinkName{Partition: records.AnyPartition}, len(one.files) == 1
+		if ok && named {
+			name, ok = sink.Parse(one.files[0].Path())
 		}
-		partition, _ := strconv.ParseInt(parts[2], 10, 32)
-		offset, _ := strconv.ParseInt(parts[3], 10, 64)
-		stem := strings.TrimSuffix(one.files[0].Path(), parts[4]+parts[5])
+		if !ok {
+			return nil, fmt.Errorf("%s: it is not named like a file of the S3 sink of %s (%s). Leave it out with a "+
+				"pattern, or pass --layout plain to take all rows as values", one.name, sink.Maker, sink.Naming)
+		}
+		stem := strings.TrimSuffix(one.files[0].Path(), name.Suffix)
 		in := byStem[stem]
 		if in == nil {
 			in = &input{name: one.name, argument: one.argument}
-			in.sink = &sinkFile{topic: parts[1], partition: int32(partition), offset: offset}
-			copy(in.variant[:], hashOf(filepath.Base(stem))) // two files of a sink may well have the same content
+			in.sink = &sinkFile{topic: name.Topic, partition: name.Partition, offset: name.Offset, room: unknownRoom}
+			variant := filepath.Base(stem) // two files of a sink may well have the same content
+			if named && layout(sink.Name) != connectLayout {
+				variant = fmt.Sprintf("%d+%d", name.Partition, name.Offset)
+			}
+			copy(in.variant[:], hashOf(variant))
 			inputs, byStem[stem] = append(inputs, in), in
 		}
 		if first := inputs[0]; first.sink.topic != in.sink.topic {
-			return nil, fmt.Errorf("the files are of several topics, such as %s (%s) and %s (%s): import the directory of "+
+			return nil, fmt.Errorf("the files are of several topics, such as %s (%s) and %s (%s): import the files of "+
 				"one topic at a time", first.sink.topic, first.name, in.sink.topic, in.name)
 		}
-		if one.size() == 0 && slices.Contains([]string{".gz", ".avro", ".parquet"}, filepath.Ext(one.name)) {
+		if one.size() == 0 && slices.Contains([]string{".gz", ".snappy", ".avro", ".parquet"}, filepath.Ext(one.name)) {
 			return nil, fmt.Errorf("%s: the file is truncated: it has no bytes", one.name)
 		}
-		if err := in.addSinkFile(one, parts[4]); err != nil {
+		if err := in.addSinkFile(one, name.Part); err != nil {
 			return nil, err
 		}
 	}
-	slices.SortStableFunc(inputs, func(a, b *input) int {
-		return cmp.Or(cmp.Compare(a.sink.partition, b.sink.partition), cmp.Compare(a.sink.offset, b.sink.offset))
-	})
-	return inputs, checkCompanions(inputs)
+	return inputs, nil
+}
+
+// findTombstones marks the sorted inputs in which Confluent's sink stores the keys of tombstones. Their directory is
+// named tombstone, or by a setting. Then it has no values, and lies beside the partitioner's with an unlike name.
+func findTombstones(inputs []*input) {
+	filled, above := map[string]bool{}, map[string]bool{}
+	taken := map[[2]int64]bool{}
+	for _, in := range inputs {
+		if f := in.sink; f.values != nil {
+			folder := filepath.Dir(f.values.Path())
+			filled[folder], taken[[2]int64{int64(f.partition), f.offset}] = true, true
+			for ; !above[folder]; folder = filepath.Dir(folder) {
+				above[folder] = true
+			}
+		}
+	}
+	for _, in := range inputs {
+		if f := in.sink; f.values == nil && f.keys != nil {
+			folder := filepath.Dir(f.keys.Path())
+			name := filepath.Base(folder)
+			f.tombstones = name == "tombstone" || !filled[folder] && above[filepath.Dir(folder)] &&
+				!strings.ContainsAny(name, "=0123456789") && !taken[[2]int64{int64(f.partition), f.offset}]
+		}
+	}
 }
 
 // addSinkFile adds a file whose name has the given kind: .keys, .headers, or none for values.
@@ -109,8 +139,9 @@ func (in *input) addSinkFile(one *input, kind string) error {
 func checkCompanions(inputs []*input) error {
 	var last *input
 	for _, in := range inputs {
-		if in.sink.values == nil && !in.hasTombstones() {
-			return fmt.Errorf("%s: the file with its values is missing: add it, or leave this file out", in.name)
+		if in.sink.values == nil && !in.sink.tombstones {
+			return fmt.Errorf("%s: the file with its values is missing: add it, or leave this file out. "+
+				"If it has the keys of tombstones, name its directory tombstone", in.name)
 		}
 		if in.sink.values == nil {
 			continue
@@ -128,10 +159,9 @@ func checkCompanions(inputs []*input) error {
 
 // checkOmitted fails if the arguments leave out the keys or headers of the first or the last file, as *.json.gz may.
 func (j *job) checkOmitted(ctx context.Context) error {
-	names := newSinkNames()
 	for _, in := range []*input{j.inputs[0], j.inputs[len(j.inputs)-1]} {
-		parts := names.pattern.FindStringSubmatch(filepath.Base(in.name))
-		pattern, argument := strings.TrimSuffix(in.name, parts[4]+parts[5])+".*", j.arguments[in.argument]
+		name, _ := j.reading.Sink.Parse(in.name)
+		pattern, argument := strings.TrimSuffix(in.name, name.Suffix)+".*", j.arguments[in.argument]
 		argument, options, hasOptions := strings.Cut(argument, "?")
 		if argument != in.name && !strings.ContainsAny(argument, "*[") && (in.remote() || !hasOptions) {
 			continue // a whole directory
@@ -141,19 +171,14 @@ func (j *job) checkOmitted(ctx context.Context) error {
 		}
 		beside, _, _ := j.finder.Find(ctx, pattern) // the right to read an object need not include listing
 		for _, f := range beside {
-			parts := names.pattern.FindStringSubmatch(filepath.Base(f.Name))
-			if parts != nil && (parts[4] == ".keys" && in.sink.keys == nil || parts[4] == ".headers" && in.sink.headers == nil) {
+			name, _ := j.reading.Sink.Parse(f.Name)
+			if name.Part == ".keys" && in.sink.keys == nil || name.Part == ".headers" && in.sink.headers == nil {
 				return fmt.Errorf("the arguments leave out %s, which belongs to %s: name the directory instead, or pass --force "+
 					"to import the records without such files", f.Name, in.name)
 			}
 		}
 	}
 	return nil
-}
-
-// hasTombstones reports whether the input is one of the files in which the sink stores the keys of tombstones.
-func (in *input) hasTombstones() bool {
-	return in.sink.values == nil && in.sink.keys != nil && filepath.Base(filepath.Dir(in.sink.keys.Path())) == "tombstone"
 }
 
 // namedContent lets package rowfile take a file's format from its name.
@@ -177,20 +202,4 @@ func (in *input) openSink(ctx context.Context, options rowfile.Options) (*rowfil
 		sources[i] = namedContent{content, filepath.Base(f.Name)}
 	}
 	return rowfile.OpenSink(sources[0], sources[1], sources[2], filepath.Base(in.name), options)
-}
-
-// warnOfOverlap warns once if a file of a sink has more rows than there are offsets before the next one.
-func (j *job) warnOfOverlap() {
-	for i := 1; i < len(j.inputs) && j.found == connectLayout; i++ {
-		before, in := j.inputs[i-1], j.inputs[i]
-		if before.sink.partition == in.sink.partition && in.twin == nil &&
-			before.sink.offset+before.committed.records+before.committed.rejected > in.sink.offset {
-			warning := fmt.Sprintf("warning: the offsets of %s and %s overlap, as with a partitioner by field or a file that "+
-				"the sink wrote twice, so records of partition %d may be out of order or repeated", before.name, in.name,
-				in.sink.partition)
-			j.note(warning)
-			in.notes = append(in.notes, warning)
-			return
-		}
-	}
 }

@@ -55,10 +55,11 @@ func (j *job) survey(ctx context.Context) (survey, error) {
 	}
 	switch sizing := j.sizing && found.partition != records.AnyPartition; {
 	case err != nil:
-	case sizing && j.found == dumpLayout: // any row may be the first of its partition
+	case sizing && (j.found == dumpLayout || j.reading.Sink != nil && j.inputs[0].sink.topic == ""):
+		// any row may be the first of its partition
 		files := slices.DeleteFunc(j.pending(), func(in *input) bool { return in.stream != nil })
 		err = j.surveyInputs(ctx, files, true, &found)
-	case sizing && (j.found != connectLayout || j.partition != ""):
+	case sizing && (j.reading.Sink == nil || j.partition != ""):
 		err = j.surveyInputs(ctx, others, false, &found)
 	case slices.ContainsFunc(first, func(in *input) bool { return in.format == rowfile.CSV }):
 		// The types of the columns depend on all local files.
@@ -211,7 +212,7 @@ func (j *job) surveyFirstRows(in *input, piece *rowfile.Piece, found *survey) er
 		fault     error
 		fields    fieldCheck
 	)
-	alike := m.time == noField && m.partition == noField && (in.sink != nil || !reader.Exported)
+	alike := m.time == noField && m.partition == noField && (in.sink != nil && !j.sinkSample.Timed || !reader.Exported)
 	err := reader.Decode(piece, func(row *rowfile.Row) error {
 		fields.add(row)
 		if err := m.apply(in, row, &record); err != nil {

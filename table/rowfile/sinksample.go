@@ -1,0 +1,106 @@
+package rowfile
+
+import (
+	"bytes"
+	"encoding/base64"
+	"io"
+	"unicode/utf8"
+
+	"github.com/firnlog/firn/internal/records"
+)
+
+// SinkSample is what the first rows of a sink's file show.
+type SinkSample struct {
+	Fits    bool     // the rows are the sink's envelopes, or its lines of Base64
+	Records bool     // they are envelopes that ordinary data does not resemble
+	Timed   bool     // the sink has stored timestamps
+	Strings bool     // some bare values are JSON strings
+	Encoded []string // the parts of the records that may be either text or bytes in Base64
+}
+
+// SampleSink consumes the first rows of a Reader from OpenSink.
+func (r *Reader) SampleSink() (s SinkSample, err error) {
+	p := new(Piece)
+	if err := r.Next(p); err != nil {
+		return s, err
+	}
+	var lines, keys, values, headers base64Guess
+	intact := true
+	_ = r.Decode(p, func(row *Row) error { // fails only if this function does
+		if lines.add(row.Text); row.Err != nil {
+			intact = false
+			return nil
+		}
+		s.Records = s.Records || r.Dump && records.LooksLikeRecord(row.Text)
+		s.Timed = s.Timed || !row.Record.Timestamp.IsZero()
+		s.Strings = s.Strings || r.Format == JSONLines && row.Value != nil && row.Text[0] == '"'
+		keys.add(row.Record.Key)
+		values.add(row.Record.Value)
+		for _, header := range row.Record.Headers {
+			headers.add(header.Value)
+		}
+		return nil
+	})
+	if r.sink.cells != nil {
+		s.Fits = intact && (r.options.Columns != nil || lines.isLikely())
+		return s, nil
+	}
+	s.Fits, s.Encoded = r.Dump, r.encodedParts(keys, values, headers)
+	return s, nil
+}
+
+// encodedParts names the parts that look like Base64, unless the file or the options tell text from bytes.
+func (r *Reader) encodedParts(keys, values, headers base64Guess) (parts []string) {
+	if r.options.Base64 != nil {
+		return nil
+	}
+	untyped := (r.Format == JSONLines || r.Format == JSON) && (!r.Dump || r.options.Sink.envelope.valueInBase64 == "")
+	if untyped && keys.isLikely() {
+		parts = append(parts, keyField)
+	}
+	if untyped && values.isLikely() {
+		parts = append(parts, valueField)
+	}
+	if headers.isLikely() {
+		parts = append(parts, headersField)
+	}
+	return parts
+}
+
+// base64Guess tells Base64 from words that happen to consist of its characters.
+type base64Guess struct{ seen, invalid, padded, noise bool }
+
+func (g *base64Guess) add(text []byte) {
+	if len(text) == 0 || g.invalid {
+		return
+	}
+	content, err := base64.StdEncoding.Strict().AppendDecode(nil, text)
+	g.seen, g.invalid, g.padded = true, err != nil, g.padded || text[len(text)-1] == '='
+	// The serializers of a schema registry start with a zero byte.
+	g.noise = g.noise || len(content) < 6 || content[0] != 0 && isBinaryText(content)
+}
+
+func (g *base64Guess) isLikely() bool { return g.seen && !g.invalid && (g.padded || !g.noise) }
+
+func isBinaryText(text []byte) bool {
+	return !utf8.Valid(text) || bytes.ContainsFunc(text, func(r rune) bool { return r < '\t' })
+}
+
+// CountRows consumes a Reader from OpenSink. doubtful is the number of the first line that may be the rest of a value
+// with a line feed, or 0.
+func (r *Reader) CountRows() (rows, doubtful int64, err error) {
+	p := new(Piece)
+	for err = r.Next(p); err == nil; err = r.Next(p) {
+		rows += int64(len(p.rows))
+		for i := 0; i < len(p.rows) && doubtful == 0 && r.Format == Bytes && r.options.Separator == nil; i++ {
+			text := p.rows[i].text
+			if len(text) == 0 && r.sink.cells == nil || len(text) > 0 && text[0] <= ' ' || isBinaryText(text) {
+				doubtful = p.rows[i].number
+			}
+		}
+	}
+	if err == io.EOF {
+		err = nil
+	}
+	return rows, doubtful, err
+}
