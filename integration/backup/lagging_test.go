@@ -14,7 +14,9 @@ import (
 	"time"
 
 	"github.com/firnlog/firn"
+	"github.com/firnlog/firn/integration/machine"
 	"github.com/firnlog/firn/integration/testbed"
+	"github.com/firnlog/firn/internal/kafka"
 	offline "github.com/firnlog/firn/node/restore"
 	"github.com/firnlog/firn/tiering/objectstore"
 )
@@ -215,4 +217,43 @@ func (b archivedKeys) Get(ctx context.Context, key string, at int64, dst []byte)
 		return 0, fmt.Errorf("get %s: %w", key, objectstore.ErrArchived)
 	}
 	return b.Bucket.Get(ctx, key, at, dst)
+}
+
+// The operator has given up the remote segments of that topic, so their absence must not take all others back.
+func TestRestoreKeepsItsPointWhileTieredStorageIsBeingDisabled(t *testing.T) {
+	settings := []string{
+		"firn.backup.interval.ms=30000", "firn.tier.checkpoint.interval.ms=1000", "remote.log.manager.task.interval.ms=1000",
+	}
+	inCluster(t, 3, settings, func(c *testbed.Cluster) {
+		configs := map[string]*string{"firn.remote.roll.ms": new("1000"), "firn.undo.ms": new("0")}
+		testbed.Try(c.Admin().CreateTopic(c.Ctx(), 3, 1, configs, "t")).OrFail(c.T)
+		create(c, "other", 1)
+		controller := c.Controller()
+		stopped := c.Others(controller)[0]
+		dropped := c.LedBy(controller, "t")[0]
+		write(c, c.Client(), "t", dropped, "a b")
+		c.Within(time.Hour, "a partition is uploaded", func() bool { return len(c.Segments()) == 1 })
+		keys := c.Segments()
+		write(c, c.Client(), "t", c.LedBy(stopped, "t")[0], "c d")
+		c.Within(time.Hour, "another is uploaded", func() bool { return len(c.Segments()) == 2 })
+		c.Sleep(10 * time.Minute)
+		write(c, c.Client(), "other", 0, "x y")
+		points := objects(c, "points/")
+		c.Within(time.Hour, "another point is taken", func() bool { return !slices.Equal(points, objects(c, "points/")) })
+		c.Crash(machine.LoseNothing, stopped) // its partition keeps the remote segments
+		c.Configure(controller, "t", "remote.storage.enable=false", "remote.log.delete.on.disable=true")
+		c.Within(15*time.Second, "one partition drops its segments", func() bool {
+			topic, _ := c.Inspect(controller).Image().TopicInfo("t")
+			p, _ := c.Inspect(controller).Image().PartitionByID(kafka.TopicIDPartition{ID: topic.ID, Partition: dropped})
+			return p.Tier.Segments == 0
+		})
+		c.Sleep(5 * time.Second)
+		loseAllDisks(c)
+		c.Must(c.Bucket.Delete(c.Ctx(), keys...))
+		report := restore(c, firn.RestoreOptions{})
+		testbed.ExpectEqual(c.T, "passed points", report.Backup.PassedPoints, 0)
+		testbed.ExpectEqual(c.T, "inexact", fmt.Sprint(inexact(c, report)),
+			fmt.Sprintf("[t-%d: the offsets [0, 2) are missing]", dropped))
+		testbed.ExpectEqual(c.T, "records", committed(c, "other", 0), "x y")
+	})
 }

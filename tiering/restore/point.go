@@ -135,7 +135,8 @@ func (p *planner) newGapFinder() *gapFinder {
 				topic.Partitions[j].Tiered, topic.Partitions[j].End = from.Partitions[j].Tiered, from.Partitions[j].End
 			}
 		}
-		if settings.IsTiered(topic.Configs) {
+		// A topic whose tiered storage was being disabled may have dropped segments, as the operator has asked.
+		if settings.IsTiered(topic.Configs) && !topic.TieredAgain {
 			f.topics[topic.ID] = topic
 		}
 	}
