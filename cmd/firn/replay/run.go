@@ -25,9 +25,10 @@ type job struct {
 	registry  *cli.RegistryFlag // the target cluster's schema registry
 	configs   map[string]string
 	filter    records.Filter
-	window    records.Window // as the flags give it; a plan may have another
-	windowErr error          // why the time window is invalid for a new replay
-	round     int            // of the plan that this run has made, or -1
+	window    records.Window  // as the flags give it; a plan may have another
+	windowErr error           // why the time window is invalid for a new replay
+	round     int             // of the plan that this run has made, or -1
+	logStarts map[int32]int64 // of the source, when this run made that plan
 
 	source   *export.Reader
 	decoder  *schema.Registry // decodes keys and values for the filters; nil without --decode

@@ -11,7 +11,7 @@ import (
 )
 
 // lookBackParts makes a later run look back a tenth further than --since says, as far as an earlier window has reached.
-// Otherwise a run that starts a moment late, or a record that does, would fall between two windows.
+// Otherwise a run that starts a moment late would leave a gap between two windows.
 const lookBackParts = 10
 
 // copied describes what the earlier windows of a replay with a relative --until have selected: the records before
@@ -39,14 +39,22 @@ func (j *job) owesWindow() bool {
 	return j.plan.Round != j.round && j.moves() && j.windowErr == nil
 }
 
-// advance replaces a finished plan with one for this run's window, without the records of earlier windows.
+// advance replaces a finished plan with one for this run's window, without the records that earlier runs have copied.
+// Windows without a gap count as one, because a record may become readable only after its own has passed: it can be
+// late, behind an open transaction, or not yet uploaded.
 func (j *job) advance() error {
 	last := j.plan
 	if j.source.Client == nil && !last.NoBroker {
 		return errors.New("this replay began without --no-broker: keep that, or start another with --id NAME")
 	}
 	window, gap := nextWindow(last.Window, last.Began, j.window, j.began)
-	j.filter.Window = window
+	start, joins := j.startOfOffsets(last.Began)
+	if j.filter.Window = window; gap == "" {
+		window.Since = last.Window.Since
+		if joins && !last.Window.Until.IsZero() { // below the last ends, only these records are left
+			j.filter.Window = records.Window{Since: last.Window.Until}
+		}
+	}
 	if err := j.newPlan(); err != nil {
 		return err
 	}
@@ -55,17 +63,68 @@ func (j *job) advance() error {
 	}
 	p := &j.plan
 	p.Version, p.Round, p.Repartition, p.Gap = laterPlanVersion, last.Round+1, last.Repartition, gap
+	if p.Window, j.filter.Window = window, window; gap == "" && joins {
+		p.reachBack(&last, j.logStarts, start.Kind == records.AtStart)
+	}
 	if err := p.exclude(&last); err != nil {
 		return fmt.Errorf("topic %s: %w; --id NAME starts another replay", j.source.Topic, err)
 	}
+	if !window.IsZero() { // otherwise exclude has counted them
+		p.Missing = last.deletedAfter(j.logStarts)
+	}
 	if j.sender != nil { // this run has finished the last plan, so it still has to report what that lacks
-		p.Missing, p.Gap = last.Missing, joinGaps(last.Gap, p.Gap)
+		p.Missing, p.Gap = p.Missing+last.Missing, joinGaps(last.Gap, p.Gap)
 	}
 	j.round, j.result.Missing, j.result.Done = p.Round, p.Missing, false
 	if err := j.checkPartitions(); err != nil {
 		return err
 	}
 	return j.prepareSource()
+}
+
+// startOfOffsets returns the start of --offset, and whether that lets this run continue at the ends of the last one.
+func (j *job) startOfOffsets(lastBegan time.Time) (start records.Bound, joins bool) {
+	at := func(now time.Time) (start records.Bound, times records.Window) {
+		r, _ := records.ParseOffsetRange(j.cmd.Flags().Lookup("offset").Value.String(), now) // Open has checked it
+		if r.From.Kind == records.AtTimestamp {
+			times.Since = time.UnixMilli(r.From.Value)
+		}
+		if r.To.Kind == records.AtTimestamp {
+			times.Until = time.UnixMilli(r.To.Value)
+		}
+		return r.From, times
+	}
+	start, asked := at(j.began)
+	if start.Kind != records.AtTimestamp || lastBegan.IsZero() {
+		return start, start.Kind == records.AtStart
+	}
+	lastStart, last := at(lastBegan)
+	_, gap := nextWindow(last, lastBegan, asked, j.began)
+	return start, gap == "" && start != lastStart
+}
+
+// reachBack starts the spans of a new plan no later than those of last end. If whole is true, the partitions that last
+// lacks are read from their start.
+func (p *plan) reachBack(last *plan, logStarts map[int32]int64, whole bool) {
+	ends := map[int32]int64{}
+	for _, done := range last.Spans {
+		ends[done.partition] = done.end
+	}
+	for i := range p.Spans {
+		s := &p.Spans[i]
+		if end, known := ends[s.partition]; known || whole {
+			s.first = min(s.first, max(end, logStarts[s.partition]))
+			s.next = s.first
+		}
+	}
+}
+
+// deletedAfter returns the number of offsets after the plan's ends that the source no longer has.
+func (p *plan) deletedAfter(logStarts map[int32]int64) (count int64) {
+	for _, s := range p.Spans {
+		count += max(logStarts[s.partition]-s.end, 0)
+	}
+	return count
 }
 
 // nextWindow returns the window of a run that follows another, and describes the time that neither covers, if any.

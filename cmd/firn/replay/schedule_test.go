@@ -3,6 +3,7 @@
 package replay
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"maps"
@@ -13,6 +14,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/firnlog/firn/cmd/firn/cli"
@@ -64,12 +66,11 @@ func TestScheduledReplayCopiesEachRecordOfItsWindowsOnce(t *testing.T) {
 				s.write(all...)
 				_, err := s.jobAt(now, "--to u "+c.flags).run("t")
 				s.must(err)
-				since := now.Add(-c.since - c.since/lookBackParts)
 				if run == 0 {
-					first, since = now, now.Add(-c.since)
+					first = now
 				}
 				for value, at := range times {
-					if !at.Before(since) && !at.Before(first.Add(-c.since)) && at.Before(now.Add(-c.until)) {
+					if !at.Before(first.Add(-c.since)) && at.Before(now.Add(-c.until)) {
 						due[value] = true
 					}
 				}
@@ -115,6 +116,56 @@ func TestScheduledReplayOfOffsetsCopiesNewRecords(t *testing.T) {
 	p := plan{Spans: []span{{0, 9, 9, 12, 0}}}
 	if s.must(p.exclude(&plan{Spans: []span{{0, 0, 4, 4, 0}}})); !strings.Contains(p.Gap, "gap of 5 offsets") {
 		t.Errorf("the gap is %q", p.Gap)
+	}
+}
+
+func TestScheduledReplayCopiesRecordsThatATransactionHasHeldBack(t *testing.T) {
+	for _, flags := range []string{"--to u --since -5m", "--to u --since -6m --until -1m"} {
+		s := newSite(t)
+		s.firn("topic create t u -c retention.ms=-1", 0)
+		noon := time.Date(2021, 3, 1, 12, 0, 0, 0, time.UTC)
+		open := s.client(kgo.TransactionalID("open"))
+		s.must(open.BeginTransaction())
+		s.must(open.ProduceSync(t.Context(),
+			&kgo.Record{Topic: "t", Value: []byte("a"), Timestamp: noon.Add(-3 * time.Minute)}).FirstErr())
+		s.write(&kgo.Record{Value: []byte("b"), Timestamp: noon.Add(-2 * time.Minute)})
+		_, err := s.jobAt(noon, flags).run("t")
+		s.must(err)
+		s.must(open.EndTransaction(t.Context(), kgo.TryCommit))
+		s.must(open.BeginTransaction()) // its first write waits for the marker of the last one
+		s.must(open.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Timestamp: noon}).FirstErr())
+		_, err = s.jobAt(noon.Add(5*time.Minute), flags).run("t")
+		if got := s.values("u"); err != nil || !slices.Equal(got, []string{"a", "b"}) {
+			t.Errorf("with %s, the target has %q: %v", flags, got, err)
+		}
+	}
+}
+
+func TestScheduledReplayReportsRecordsThatTheSourceDeletedBetweenRuns(t *testing.T) {
+	s := newSite(t)
+	const line = "replay t --to u --since -1h"
+	s.firn("topic create t u", 0)
+	s.firn(line, 0, "replayed 0 records")
+	s.write(numbered(10, 1)...)
+	var before kadm.Offsets
+	before.AddOffset("t", 0, 4, -1)
+	deleted, err := kadm.NewClient(s.client()).DeleteRecords(t.Context(), before)
+	s.must(cmp.Or(err, deleted.Error()))
+	s.firn(line, cli.ExitPartial, "replayed 6 records", "lacks 4 offsets")
+	s.firn(line, 0, "replayed 0 records")
+}
+
+// The first run finds no record. It only seems to be earlier, because -o is resolved with the real clock.
+func TestScheduledReplayOfOffsetsJoinsALateRunAndReportsAGap(t *testing.T) {
+	for pause, want := range map[time.Duration]int{61 * time.Minute: 0, 2 * time.Hour: cli.ExitPartial} {
+		s := newSite(t)
+		s.firn("topic create t u", 0)
+		_, err := s.jobAt(time.Now().Add(-pause), "--to u -o @-1h").run("t")
+		s.must(err)
+		s.write(&kgo.Record{Value: []byte("a"), Timestamp: time.Now().Add(time.Second - pause)},
+			&kgo.Record{Value: []byte("b")})
+		says := map[int]string{0: "replayed 2 records", cli.ExitPartial: "gap of 1 offset"}
+		s.firn("replay t --to u -o @-1h", want, says[want])
 	}
 }
 

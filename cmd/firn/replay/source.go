@@ -11,7 +11,8 @@ import (
 	"github.com/firnlog/firn/table/export"
 )
 
-// newPlan sets j.plan for a new replay, by resolving the selected partitions, offsets and times to offset ranges.
+// newPlan sets j.plan for a new replay, by resolving the selected partitions, offsets and times to offset ranges. If
+// the selection moves, it keeps the empty ones too, because the next run continues at their ends.
 func (j *job) newPlan() error {
 	if j.windowErr != nil {
 		return cli.UsageError(j.cmd, j.windowErr)
@@ -30,8 +31,9 @@ func (j *job) newPlan() error {
 	if j.repartition && j.target != nil {
 		j.plan.Repartition = j.target.Partitions
 	}
+	j.logStarts = map[int32]int64{}
 	for _, w := range wanted {
-		if w.From < w.To {
+		if j.logStarts[w.Partition] = w.LogStart; w.From < w.To || !j.plan.Began.IsZero() {
 			j.plan.Spans = append(j.plan.Spans, span{w.Partition, w.From, w.From, w.To, kafka.NoLeaderEpoch})
 		}
 	}

@@ -3,6 +3,7 @@ package replay
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -92,8 +93,9 @@ func (j *job) checkPartitions() error {
 	}
 	differs := fmt.Sprintf("topic %s has %s, and the source has %d: --repartition partitions the records by key", j.to,
 		human.Count(int(j.target.Partitions), "partition"), j.source.Partitions)
-	switch spans := j.plan.Spans; {
-	case len(spans) > 0 && spans[len(spans)-1].partition >= j.target.Partitions:
+	lacked := func(s span) bool { return s.first < s.end && s.partition >= j.target.Partitions }
+	switch {
+	case slices.ContainsFunc(j.plan.Spans, lacked):
 		return errors.New(differs)
 	case !j.keepPartitions:
 		return errors.New(differs + ", and --keep-partitions keeps their partition numbers")
