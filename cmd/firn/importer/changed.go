@@ -110,9 +110,12 @@ func (j *job) compare(ctx context.Context, in *input, candidates func() []stored
 	return alike, nil
 }
 
-// continued returns those of the compared entries whose committed rows the input begins with.
+// continued returns those of the compared entries whose committed rows the input begins with, even if the last of them
+// was only the beginning of a line.
 func (in *input) continued(compared []storedEntry) []storedEntry {
-	return slices.DeleteFunc(slices.Clone(compared), func(e storedEntry) bool { return in.sums[e.row] != e.sum })
+	return slices.DeleteFunc(slices.Clone(compared), func(e storedEntry) bool {
+		return in.sums[e.row] != e.sum && !in.completes(e.entry)
+	})
 }
 
 // settleChanged lets each changed file continue its entry, and fails if the rows that were committed are not the same.
@@ -122,9 +125,21 @@ func (j *job) settleChanged() error {
 			continue
 		}
 		e := in.entry
-		switch {
+		switch half := in.completes(e); {
 		case e.records == 0:
 			e.progress = progress{}
+		case half && !j.acceptChanges:
+			return fmt.Errorf("%s: an earlier run has imported line %d before it was completely written, so topic %s has "+
+				"a record with only its beginning. Pass --accept-changes to send the whole line and those after it",
+				in.name, e.row, j.topic.name)
+		case half:
+			j.noteOnce(fmt.Sprintf("%s: warning: line %d is sent whole, and the topic keeps the record with its beginning",
+				in.name, e.row))
+			in.sums[e.row-1] = in.lines[e.row].before
+			e.row, e.records = e.row-1, e.records-1
+			if e.records == 0 {
+				e.progress = progress{}
+			}
 		case in.sums[e.row] != e.sum && !j.acceptChanges:
 			return in.changedError()
 		case e.path != in.path:

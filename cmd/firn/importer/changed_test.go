@@ -69,6 +69,23 @@ func TestRotatedLogContinuesUnderItsNewName(t *testing.T) {
 	u.has("t", "%v", "1\n3\n2\n4\n")
 }
 
+func TestHalfWrittenLineIsReportedAndThenSentWhole(t *testing.T) {
+	for _, later := range []string{"log.csv", "log.1.csv"} {
+		t.Run(later, func(t *testing.T) {
+			u := newUser(t)
+			const line = "import t d --create --value n"
+			save(t, "d/log.csv", "id,n\n1,100\n2,2")
+			u.firn(line, 0)
+			save(t, "d/log.csv", "id,n\n")
+			save(t, "d/"+later, "id,n\n1,100\n2,200\n3,300\n")
+			u.firn(line, 1, later+": an earlier run has imported line 3 before it was completely written")
+			u.firn(line+" --accept-changes", 0, "imported 2 records")
+			u.firn(line, 0, "imported 0 records")
+			u.has("t", "%v", "100\n2\n200\n300\n")
+		})
+	}
+}
+
 func TestEqualContentIsAMovedFileOnlyIfTheOldPathIsGone(t *testing.T) {
 	s := newSite(t)
 	const line = "import t d --create"

@@ -161,11 +161,33 @@ func textSum(castagnoli *crc32.Table, row *rowfile.Row) uint32 {
 // rowSum returns the checksum of a row and its number. The checksum of several rows is the sum of theirs, so pieces can
 // be decoded in parallel.
 func rowSum(castagnoli *crc32.Table, row *rowfile.Row) uint32 {
+	return withNumber(row.Number, textSum(castagnoli, row))
+}
+
+func withNumber(number int64, sum uint32) uint32 {
 	// The finalizer of SplitMix64, without which the sum would not notice that two rows have changed places.
-	mixed := uint64(row.Number)<<32 | uint64(textSum(castagnoli, row))
+	mixed := uint64(number)<<32 | uint64(sum)
 	mixed = (mixed ^ mixed>>30) * 0xbf58476d1ce4e5b9
 	mixed = (mixed ^ mixed>>27) * 0x94d049bb133111eb
 	return uint32(mixed ^ mixed>>31)
+}
+
+// line is the text of a row, with the checksum of the rows before it.
+type line struct {
+	text   []byte
+	before uint32
+}
+
+// completes reports whether the input has an entry's rows, except that the last has become longer. So the run that
+// imported it has read the file while that line was being written. sumRows must have reached it.
+func (in *input) completes(e *entry) bool {
+	last, castagnoli, sum := in.lines[e.row], crc32.MakeTable(crc32.Castagnoli), uint32(0)
+	for i := 0; i < len(last.text)-1 && !e.cut && in.sums[e.row] != e.sum; i++ {
+		if sum = crc32.Update(sum, castagnoli, last.text[i:i+1]); last.before+withNumber(e.row, sum) == e.sum {
+			return true
+		}
+	}
+	return false
 }
 
 // sumRows adds to in.sums the checksums of the input's rows up to and including each of the given numbers.
@@ -178,7 +200,7 @@ func (j *job) sumRows(ctx context.Context, in *input, lasts []int64) error {
 		return err
 	}
 	if slices.Sort(lasts); in.sums == nil {
-		in.sums = map[int64]uint32{}
+		in.sums, in.lines = map[int64]uint32{}, map[int64]line{}
 	}
 	castagnoli, sum := crc32.MakeTable(crc32.Castagnoli), uint32(0)
 	reach := func(number int64) {
@@ -193,7 +215,9 @@ func (j *job) sumRows(ctx context.Context, in *input, lasts []int64) error {
 			return err
 		}
 		err := in.reader.Decode(piece, func(row *rowfile.Row) error {
-			reach(row.Number - 1)
+			if reach(row.Number - 1); len(lasts) > 0 && lasts[0] == row.Number && in.reader.Unit() == "line" {
+				in.lines[row.Number] = line{slices.Clone(row.Text), sum}
+			}
 			sum += rowSum(castagnoli, row)
 			reach(row.Number)
 			return ctx.Err()

@@ -32,6 +32,7 @@ type input struct {
 	opening *opening         // nil unless its first rows have been read to find its entry
 	oldName string           // the name of the content in a version 1 position; empty if it cannot have one
 	sums    map[int64]uint32 // the results of sumRows, by row
+	lines   map[int64]line   // the last row of each sum, if it is a line of text
 	placement
 	at, committed progress // after the last row sent, and in the last commit
 	firstStart    *int64   // after a retry, the records at which the first attempt started
