@@ -6,6 +6,8 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"github.com/firnlog/firn/internal/defect"
 )
 
 func TestGrownFileContinuesAndAnotherFirstRowIsNew(t *testing.T) {
@@ -110,24 +112,54 @@ func TestCopyDoesNotHideAChangeOfItsOriginal(t *testing.T) {
 	u.firn("import t d", 1, "d/b.csv: it has changed")
 }
 
-// The position was recorded from release 0.7, which had imported "n\n1\n2\n". It does not have the first row.
-func TestFinishedFileOfAnEarlierReleaseContinuesOrIsRefused(t *testing.T) {
+// finishedBy07 saves f.csv, and returns the command that continues a position recorded from release 0.7, which had
+// imported "n\n1\n2\n" from there. That position does not have the first row.
+func (s *site) finishedBy07(topic, content string) string {
 	const metadata = `{"version":2,"records":2,"rejected":0,"rejected_bytes":0,"done":true,"marked":2,"layout":"plain",` +
 		`"files":"EdEUpetPQgJmXrrn9AM7FljxAgE","marks":[[0,0,2,0]]}`
+	save(s.T, "f.csv", content)
+	at, err := parsePosition(2, metadata, pageVersion)
+	s.must(err)
+	entries, err := parseEntries(at)
+	s.must(err)
+	inputs, err := find(s.T, "f.csv")
+	s.must(err)
+	copy(entries[0].path[:], hashOf(inputs[0].files[0].Path())) // the recording had another directory
+	moved := (&page{ledger: new(ledger), entries: entries}).prepare("").next.Files
+	s.begunWithPage(topic, []string{"1", "2"}, strings.Replace(metadata, at.Files, moved, 1))
+	return "import " + topic + " f.csv --value n"
+}
+
+func TestFinishedFileOfAnEarlierReleaseContinuesAfterItsRotation(t *testing.T) {
 	s := newSite(t)
-	begin := func(topic, content string) string {
-		save(t, "f.csv", content)
-		at, err := parsePosition(2, metadata, pageVersion)
-		s.must(err)
-		entries, err := parseEntries(at)
-		s.must(err)
-		inputs, err := find(t, "f.csv")
-		s.must(err)
-		copy(entries[0].path[:], hashOf(inputs[0].files[0].Path())) // the recording had another directory
-		moved := (&page{ledger: new(ledger), entries: entries}).prepare("").next.Files
-		s.begunWithPage(topic, []string{"1", "2"}, strings.Replace(metadata, at.Files, moved, 1))
-		return "import " + topic + " f.csv --value n"
+	for topic, c := range map[string]struct{ current, rotated, want string }{
+		"unchanged": {"n\n4\n", "n\n1\n2\n", "1\n2\n4\n"},
+		"grown":     {"n\n4\n", "n\n1\n2\n3\n", "1\n2\n4\n3\n"},
+		"emptied":   {"n\n", "n\n1\n2\n3\n", "1\n2\n3\n"},
+	} {
+		line := s.finishedBy07(topic, c.current) + " f.1.csv"
+		save(t, "f.1.csv", c.rotated)
+		s.firn(line, 0)
+		s.firn(line, 0, "imported 0 records")
+		s.has(topic, "%v", c.want)
 	}
+	save(t, "f.1.csv", "n\n1\n2\n")
+	s.firn(s.finishedBy07("edited", "n\n1\n3\n")+" f.1.csv", 1, "f.csv: it has changed")
+}
+
+func TestFinishedFileOfAnEarlierReleaseContinuesUnderAnotherName(t *testing.T) {
+	if defect.Expect(t, "a position of 0.7 has no first row to find its file by", `imported 3 records`) {
+		return
+	}
+	s := newSite(t)
+	s.finishedBy07("t", "n\n1\n2\n")
+	save(t, "g.csv", "n\n1\n2\n3\n")
+	s.firn("import t g.csv --value n", 0, "imported 1 record")
+}
+
+func TestFinishedFileOfAnEarlierReleaseContinuesOrIsRefused(t *testing.T) {
+	s := newSite(t)
+	begin := s.finishedBy07
 	s.firn(begin("same", "n\n1\n2\n"), 0, "already imported")
 	line := begin("grown", "n\n1\n2\n3\n")
 	s.firn(line, 0, "imported 1 record")

@@ -124,6 +124,9 @@ func (j *job) match(ctx context.Context, pages []*page) (used []*page, err error
 		if err := j.matchChanged(ctx, index, slices.DeleteFunc(j.unplaced(), isMoved)); err != nil {
 			return nil, err
 		}
+		if err := j.matchRotated(ctx, index); err != nil {
+			return nil, err
+		}
 	}
 	for _, in := range j.unplaced() {
 		j.takeUnchanged(in, index.withContent(in))
