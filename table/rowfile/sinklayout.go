@@ -50,7 +50,8 @@ func SinkLayouts() []*SinkLayout {
 		usual             = part + `(?P<extension>(?:\.\w+)??\.(?:json|avro|parquet|bin)(?:\.gz)?)$`
 		small             = `0|[1-9]\d{0,2}|000\d{1,9}` // a partition that is no year or month
 		plain             = `0|[1-9]\d{0,18}`
-		lenses            = `(?:[_-][^./]*)?(?P<extension>\.(?:json|avro|parquet|text|bytes|csv)(?:\.gz)?)$`
+		// Lenses names compressed JSON .gz, without .json.
+		lenses = `(?:[_-][^./]*)?(?P<extension>\.(?:json|avro|parquet|text|bytes|csv)(?:\.gz)?|\.gz)$`
 	)
 	path := func(evidence Evidence, unlike *regexp.Regexp, start, between, partition, offset, end string) sinkPath {
 		pattern := start + between + `(?P<partition>` + partition + `)` + between + `(?P<offset>` + offset + `)` + end
@@ -98,7 +99,7 @@ func SinkLayouts() []*SinkLayout {
 			timestamp: "metadata.timestamp", partition: "metadata.partition", topic: "metadata.topic",
 			keyInBase64: "keyIsArray", valueInBase64: "valueIsArray",
 		},
-		texts: map[string]string{".json": JSONLines, ".bytes": wholeFile, ".csv": CSV, "": Bytes},
+		texts: map[string]string{".text": Bytes, ".bytes": wholeFile, ".csv": CSV, "": JSONLines},
 	}}
 }
 

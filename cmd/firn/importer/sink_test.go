@@ -53,6 +53,8 @@ func TestSinksComeBackWithAllThatTheirFilesHave(t *testing.T) {
 		{"o-1-0", `{"value":"` + value + `"}` + "\n" + `{"value":null}`, "--base64 value", "--base64 none", bare},
 		{"o/1/000000000001_1700000000000_1700000000000.json", lenses, "", "", whole},
 		{"o/1/1.json", lenses, "", "", whole},
+		{"o/1/000000000001_1700000000000_1700000000000.gz", zipped(lenses), "", "", whole},
+		{"day=1/o(1_000000000001).gz", zipped(`{"n":1}` + "\nnull\n"), "", "", bare},
 		{"day=1/o(1_000000000001).json", lenses, "", "", whole},
 		{"renamed.json", lenses, "--layout lenses", "looks like a record", whole},
 		{"o/1/000000000001.json", `{"n":1}` + "\nnull\n", "", "", bare},
