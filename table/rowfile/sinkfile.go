@@ -80,6 +80,8 @@ func (r *Reader) openSinkLines(in io.Reader) error {
 	case text == JSON:
 		values := new(jsonValues)
 		r.Format, c.split, c.end, r.decode = JSON, values.split, values.end, fields.decodeSinkJSON
+	case text == wholeFile && len(start.text) == 0: // the sink writes nothing for null
+		r.Format, c.split, r.decode, start.text = JSONLines, splitSinkJSON, fields.decodeSinkJSON, []byte("null")
 	case text == wholeFile:
 		c.split = splitNowhere
 	case text == Bytes:

@@ -59,6 +59,7 @@ func TestSinksComeBackWithAllThatTheirFilesHave(t *testing.T) {
 		{"renamed.json", lenses, "--layout lenses", "looks like a record", whole},
 		{"o/1/000000000001.json", `{"n":1}` + "\nnull\n", "", "", bare},
 		{"o/1/000000000000.bytes", "a\nb", "", "", `NOW null,"a\nb",[]` + "\n"},
+		{"o/1/000000000000.bytes", "", "", "", "NOW null,null,[]\n"},
 		{"o+1+0000000000.json", `"{\"n\":1}"` + "\nnull\n", "", "", bare},
 		{"o+1+0000000000.json", `"` + value + `"` + "\nnull\n", "--base64 value", "ByteArrayConverter", bare},
 		{"o_1_0000000000.json", `{"n":1}` + "\nnull\n", "", "", bare},
