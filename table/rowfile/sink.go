@@ -9,7 +9,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/firnlog/firn/internal/jsonscan"
 	"github.com/firnlog/firn/internal/records"
 )
 
@@ -117,8 +116,7 @@ func (s *sink) pair(p *Piece) error {
 		return err
 	}
 	if e := s.reader.options.Sink.envelope; s.rows == 0 && e != nil && s.reader.Format != Bytes {
-		first := slices.IndexFunc(p.rows, func(raw rawRow) bool { return jsonscan.Valid(raw.text) })
-		_, s.reader.Dump = e.scan(p.rows[max(first, 0)].text)
+		s.reader.Dump = e.wraps(p.rows)
 	}
 	all := make([]kgo.Record, len(p.rows))
 	for i := range p.rows {

@@ -27,7 +27,7 @@ const (
 // has none.
 type envelope struct {
 	members                     []string   // all that it may have
-	needs                       [][]string // it has all fields of one of these lists
+	needs                       [][]string // all fields of one of these lists prove that it is one
 	timestamp, partition, topic string
 	keyInBase64, valueInBase64  string // fields that are true if JSON has that part in Base64
 }
@@ -38,7 +38,7 @@ type wrapped struct {
 	values [8][]byte
 }
 
-// scan reports whether text is an envelope.
+// scan reports whether text is an object with no other members than an envelope may have.
 func (e *envelope) scan(text []byte) (w wrapped, ok bool) {
 	text = bytes.TrimSpace(text)
 	if w.envelope, ok = e, jsonscan.ByteAt(text, 0) == '{'; !ok {
@@ -51,9 +51,25 @@ func (e *envelope) scan(text []byte) (w wrapped, ok bool) {
 			ok = false
 		}
 	})
-	return w, ok && slices.ContainsFunc(e.needs, func(fields []string) bool {
+	return w, ok
+}
+
+// proves reports whether text is an envelope that shows the other rows of its file to be envelopes.
+func (e *envelope) proves(text []byte) bool {
+	w, ok := e.scan(text)
+	return ok && slices.ContainsFunc(e.needs, func(fields []string) bool {
 		return !slices.ContainsFunc(fields, func(field string) bool { return w.get(field) == nil })
 	})
+}
+
+// wraps reports whether the first rows of a file are envelopes. Those before the proof must at least fit.
+func (e *envelope) wraps(rows []rawRow) bool {
+	for _, raw := range rows {
+		if _, fits := e.scan(raw.text); jsonscan.Valid(raw.text) && (!fits || e.proves(raw.text)) {
+			return fits
+		}
+	}
+	return false
 }
 
 // get returns the raw value of a field, or nil.

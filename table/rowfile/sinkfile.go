@@ -116,7 +116,7 @@ func (o *Options) sinkText(start sample) string {
 	case c != '[':
 		return JSONLines
 	}
-	if _, wraps := o.Sink.envelope.scan(first[1:]); wraps || !jsonscan.Valid(first) {
+	if o.Sink.envelope.proves(first[1:]) || !jsonscan.Valid(first) {
 		return JSON
 	}
 	return JSONLines

@@ -94,8 +94,9 @@ func SinkLayouts() []*SinkLayout {
 			path(NoEvidence, nil, `^`+topic, `/`, `\d{1,6}`, `\d{1,19}`, lenses),
 		},
 		envelope: &envelope{
-			members:   []string{"key", "value", "headers", "metadata", "keyIsArray", "valueIsArray"},
-			needs:     [][]string{{"metadata.offset", "metadata.partition"}, {"key", "value", "headers"}},
+			members: []string{"key", "value", "headers", "metadata", "keyIsArray", "valueIsArray"},
+			needs: [][]string{{"metadata.offset", "metadata.partition"}, {"key", "value", "headers"},
+				{"key", "keyIsArray"}, {"value", "valueIsArray"}},
 			timestamp: "metadata.timestamp", partition: "metadata.partition", topic: "metadata.topic",
 			keyInBase64: "keyIsArray", valueInBase64: "valueIsArray",
 		},

@@ -56,6 +56,8 @@ func TestSinksComeBackWithAllThatTheirFilesHave(t *testing.T) {
 		{"o/1/000000000001_1700000000000_1700000000000.gz", zipped(lenses), "", "", whole},
 		{"day=1/o(1_000000000001).gz", zipped(`{"n":1}` + "\nnull\n"), "", "", bare},
 		{"day=1/o(1_000000000001).json", lenses, "", "", whole},
+		{"o/1/000000000000.json", `{"key":"a","value":"eA==","valueIsArray":true}` + "\n" + `{"key":"a","value":null}`, "", "",
+			`NOW "a","x",[]` + "\n" + `NOW "a",null,[]` + "\n"},
 		{"renamed.json", lenses, "--layout lenses", "looks like a record", whole},
 		{"o/1/000000000001.json", `{"n":1}` + "\nnull\n", "", "", bare},
 		{"o/1/000000000000.bytes", "a\nb", "", "", `NOW null,"a\nb",[]` + "\n"},
