@@ -50,7 +50,11 @@ func (r *Reader) openAvro(in *bufio.Reader) error {
 		if err != nil {
 			return rawRow{}, err
 		}
-		return fields.takeAvro(p, tree), nil
+		raw := fields.takeAvro(p, tree)
+		if r.sink != nil {
+			raw.binaryHeaders = avroBinaryHeaders(tree)
+		}
+		return raw, nil
 	})
 	return nil
 }

@@ -126,11 +126,14 @@ func (r *Reader) openParquet(in RandomAccess) error {
 			r.options.Fields = []string{"key"} // the sink wraps each key in this field
 		}
 	}
+	binaryHeaders := parquetBinaryHeaders(file.root)
 	r.readParquet(func(p *Piece) (rawRow, error) {
 		if err := file.advance(); err != nil {
 			return rawRow{}, err
 		}
-		return file.take(p), nil
+		raw := file.take(p)
+		raw.binaryHeaders = binaryHeaders
+		return raw, nil
 	})
 	if r.Exported = file.exported != nil; r.Exported {
 		if foreign := file.exported.foreign; len(foreign) > 0 {

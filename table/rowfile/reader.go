@@ -99,6 +99,8 @@ type rawRow struct {
 	err    error
 	record *kgo.Record
 	binary [][]byte // by Options.Fields, the content of those that are Avro bytes; nil if none is
+	// binaryHeaders says which headers of a sink's envelope have the type bytes. Its last element applies to the rest.
+	binaryHeaders []bool
 }
 
 // Len returns the number of rows in p.

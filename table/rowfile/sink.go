@@ -172,7 +172,9 @@ func (s *sink) decode(p *Piece, raw *rawRow, row *Row) error {
 	switch {
 	case s.lead != nil:
 	case r.Dump:
-		err = r.options.Sink.envelope.unwrap(raw.text, parts[0], parts[1], record)
+		if err = r.options.Sink.envelope.unwrap(raw.text, parts[0], parts[1], record); err == nil {
+			err = restoreHeaders(record.Headers, raw.binaryHeaders)
+		}
 	case r.sink.cells != nil:
 		err = r.sink.cells.read(raw.text, record)
 	case r.Format == Bytes:

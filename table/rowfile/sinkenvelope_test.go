@@ -6,6 +6,35 @@ import (
 	"testing"
 )
 
+func TestSinkHeadersOfTheTypeBytesKeepTheirContent(t *testing.T) {
+	type mapped struct {
+		Value   string            `parquet:"value"`
+		Headers map[string][]byte `parquet:"headers"`
+	}
+	type members struct {
+		Text  string `parquet:"g"`
+		Bytes []byte `parquet:"h"`
+	}
+	type nested struct {
+		Value   string  `parquet:"value"`
+		Headers members `parquet:"headers"`
+	}
+	schema := func(headers string) string {
+		return `{"type":"record","name":"r","fields":[{"name":"value","type":"string"},{"name":"headers","type":` + headers + `}]}`
+	}
+	for _, c := range [][2]string{
+		{avroOf(schema(`{"type":"map","values":"bytes"}`), sized("v")+long(1)+sized("h")+sized("abc")+long(0)), "[{h abc}]"},
+		{avroOf(schema(`{"type":"record","name":"h","fields":[{"name":"g","type":"string"},{"name":"h","type":"bytes"}]}`),
+			sized("v")+sized("text")+sized("abc")), "[{g text} {h abc}]"},
+		{parquetOf(t, []mapped{{"v", map[string][]byte{"h": []byte("abc")}}}), "[{h abc}]"},
+		{parquetOf(t, []nested{{"v", members{"text", []byte("abc")}}}), "[{g text} {h abc}]"},
+	} {
+		r, err := OpenSink(strings.NewReader(c[0]), nil, nil, "o-0-0", Options{Sink: SinkLayouts()[1]})
+		rows, err := describeRows(r, err, func(row *Row) string { return fmt.Sprintf("%s", row.Record.Headers) })
+		expectRows(t, rows, err, c[1], "")
+	}
+}
+
 func TestSinkEnvelopesOfAvroAndParquetKeepTheirBytes(t *testing.T) {
 	type wrapper struct {
 		Key       []byte            `parquet:"key"`
