@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/base64"
 	"io"
+	"unicode"
 	"unicode/utf8"
 
 	"github.com/firnlog/firn/internal/records"
@@ -16,6 +17,7 @@ type SinkSample struct {
 	Timed   bool     // the sink has stored timestamps
 	Strings bool     // some bare values are JSON strings
 	Encoded []string // the parts of the records that may be either text or bytes in Base64
+	Unsure  bool     // no value shows whether the values are in Base64, so another file may
 }
 
 // SampleSink consumes the first rows of a Reader from OpenSink.
@@ -46,6 +48,7 @@ func (r *Reader) SampleSink() (s SinkSample, err error) {
 		return s, nil
 	}
 	s.Fits, s.Encoded = r.Dump, r.encodedParts(keys, values, headers)
+	s.Unsure = r.options.Base64 == nil && r.isUntyped() && !values.invalid && s.Encoded == nil
 	return s, nil
 }
 
@@ -54,11 +57,11 @@ func (r *Reader) encodedParts(keys, values, headers base64Guess) (parts []string
 	if r.options.Base64 != nil {
 		return nil
 	}
-	untyped := (r.Format == JSONLines || r.Format == JSON) && (!r.Dump || r.options.Sink.envelope.valueInBase64 == "")
+	untyped := r.isUntyped()
 	if untyped && keys.isLikely() {
 		parts = append(parts, keyField)
 	}
-	if untyped && values.isLikely() {
+	if untyped && (values.isLikely() || values.mixed && !values.invalid) { // keys are often random words, values rarely
 		parts = append(parts, valueField)
 	}
 	if headers.isLikely() {
@@ -67,8 +70,16 @@ func (r *Reader) encodedParts(keys, values, headers base64Guess) (parts []string
 	return parts
 }
 
+// isUntyped reports whether a sink's file has keys and values of text and of bytes in the same form.
+func (r *Reader) isUntyped() bool {
+	return (r.Format == JSONLines || r.Format == JSON) && (!r.Dump || r.options.Sink.envelope.valueInBase64 == "")
+}
+
 // base64Guess tells Base64 from words that happen to consist of its characters.
-type base64Guess struct{ seen, invalid, padded, noise bool }
+type base64Guess struct {
+	seen, invalid, padded, noise bool
+	mixed                        bool // a text has both cases, unlike a word or a hexadecimal number
+}
 
 func (g *base64Guess) add(text []byte) {
 	if len(text) == 0 || g.invalid {
@@ -78,6 +89,7 @@ func (g *base64Guess) add(text []byte) {
 	g.seen, g.invalid, g.padded = true, err != nil, g.padded || text[len(text)-1] == '='
 	// The serializers of a schema registry start with a zero byte.
 	g.noise = g.noise || len(content) < 6 || content[0] != 0 && isBinaryText(content)
+	g.mixed = g.mixed || bytes.ContainsFunc(text[1:], unicode.IsUpper) && bytes.ContainsFunc(text, unicode.IsLower)
 }
 
 func (g *base64Guess) isLikely() bool { return g.seen && !g.invalid && (g.padded || !g.noise) }

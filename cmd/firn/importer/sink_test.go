@@ -116,6 +116,17 @@ func TestSinkRowsAreCountedAgainstTheOffsets(t *testing.T) {
 	u.firn("import o o --create --force", 0, "imported 6 records", "overlap")
 }
 
+func TestSinkValuesInBase64AreNoticedWithoutPaddingAndAfterTombstones(t *testing.T) {
+	u := newUser(t)
+	save(t, sinkName("a", 0, 0, ".json"), `"`+inBase64("\x08\x96\x01\x12\x04abcd")+`"`+"\n")
+	u.firn("import t topics --create", 1, "--base64 value")
+	save(t, sinkName("a", 0, 0, ".json"), "null\n")
+	save(t, sinkName("a", 0, 1, ".json"), `"`+inBase64("hello")+`"`+"\n")
+	u.firn("import t topics --create", 1, "0000000001.json", "--base64 value")
+	save(t, sinkName("a", 0, 1, ".json"), `"Customer"`+"\n"+`"00ff12ab"`+"\n")
+	u.firn("import t topics --create", 0, "imported 3 records")
+}
+
 func TestSinkTombstonesMayHaveAnyDirectory(t *testing.T) {
 	u := newUser(t)
 	save(t, sinkName("partition=0", 0, 0, ".json"), "1\n")

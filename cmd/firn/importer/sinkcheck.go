@@ -13,6 +13,9 @@ import (
 // namedFiles is the number of files, from all over the inputs, whose names are compared with those of every sink.
 const namedFiles = 200
 
+// sampledSinkFiles is the most files that are read to find a value which shows whether a sink has used Base64.
+const sampledSinkFiles = 20
+
 // detectSink returns the layout of the sink that has written the inputs, or nil. Where ordinary files can have the same
 // names, the first rows must agree.
 func (j *job) detectSink(ctx context.Context) (*rowfile.SinkLayout, error) {
@@ -75,10 +78,15 @@ func (j *job) checkSink(ctx context.Context) error {
 	if len(files) == 0 {
 		return nil
 	}
-	j.sinkSample, _ = j.sampleSink(ctx, files[0], j.reading.Sink) // the survey reports a fault of this file
-	if parts := strings.Join(j.sinkSample.Encoded, ","); parts != "" {
-		return fmt.Errorf("%s: these parts of its records look like Base64: %s. Pass --base64 %[2]s to decode them, if "+
-			"the sink used ByteArrayConverter, or --base64 none to keep them as text", files[0].name, parts)
+	for _, in := range files[:min(len(files), sampledSinkFiles)] {
+		j.sinkSample, _ = j.sampleSink(ctx, in, j.reading.Sink) // the survey reports a fault of this file
+		if parts := strings.Join(j.sinkSample.Encoded, ","); parts != "" {
+			return fmt.Errorf("%s: these parts of its records look like Base64: %s. Pass --base64 %[2]s to decode them, if "+
+				"the sink used ByteArrayConverter, or --base64 none to keep them as text", in.name, parts)
+		}
+		if !j.sinkSample.Unsure {
+			break
+		}
 	}
 	files = slices.DeleteFunc(files, func(in *input) bool { return j.force || !j.reading.IsUnescaped(in.name) })
 	defer fetchAhead(ctx, files)()
