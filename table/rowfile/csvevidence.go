@@ -54,31 +54,58 @@ func (r sampleRow) fits(header sampleRow) bool {
 // another value of its column.
 func compareHeader(header sampleRow, rows []sampleRow) (differs, resembles bool) {
 	for i, name := range header.cells {
-		var values, typed, coded, same int
-		for _, row := range rows {
-			if i >= len(row.cells) || len(row.cells[i].text) == 0 || isMissing(row.cells[i].text) {
-				continue
-			}
-			switch text := row.cells[i].text; {
-			case bytes.Equal(text, name.text):
-				same++
-			case isTyped(text):
-				typed++
-			case isCoded(text):
-				coded++
-			}
-			values++
+		c := countKinds(name.text, i, rows)
+		switch {
+		case len(name.text) == 0:
+		case isMissing(name.text):
+			resembles = resembles || c.most(c.typed) || string(name.text) == `\N`
+		default:
+			isWord := !isTyped(name.text) && !isCoded(name.text)
+			differs = differs || !isTyped(name.text) && c.most(c.typed) || isWord && len(header.cells) > 1 &&
+				isName(name.text) && c.most(c.coded)
+			resembles = resembles || c.includes(name.text)
 		}
-		if len(name.text) == 0 || isMissing(name.text) {
-			continue
-		}
-		isWord := !isTyped(name.text) && !isCoded(name.text)
-		differs = differs || !isTyped(name.text) && 2*typed > values || isWord && len(header.cells) > 1 &&
-			isName(name.text) && 2*coded > values
-		resembles = resembles || isTyped(name.text) && 2*(typed+same) > values ||
-			isCoded(name.text) && 2*(coded+same) > values || same > 1 && 4*same >= values
 	}
 	return differs, resembles
+}
+
+// kinds counts the cells of a column that are not missing.
+type kinds struct{ values, typed, coded, same, encoded int }
+
+// countKinds counts the cells at an index, which are below the given name.
+func countKinds(name []byte, at int, rows []sampleRow) (c kinds) {
+	for _, row := range rows {
+		if at >= len(row.cells) || len(row.cells[at].text) == 0 || isMissing(row.cells[at].text) {
+			continue
+		}
+		text := row.cells[at].text
+		switch c.values++; {
+		case bytes.Equal(text, name):
+			c.same++
+		case isTyped(text):
+			c.typed++
+		case isCoded(text):
+			c.coded++
+		}
+		if isBase64(text) {
+			c.encoded++
+		}
+	}
+	return c
+}
+
+func (c kinds) most(count int) bool { return 2*count > c.values }
+
+// includes reports whether a name looks like another value of the column.
+func (c kinds) includes(name []byte) bool {
+	return isTyped(name) && c.most(c.typed+c.same) || isCoded(name) && c.most(c.coded+c.same) ||
+		isBase64(name) && c.most(c.encoded) || c.same > 1 && 4*c.same >= c.values
+}
+
+func isBase64(text []byte) bool {
+	var guess base64Guess
+	guess.add(text)
+	return guess.isLikely()
 }
 
 // isTyped reports whether a cell is a number, an amount, a date or a boolean.

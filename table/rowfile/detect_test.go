@@ -20,6 +20,9 @@ func TestTextWithoutEvidenceOfAFormatIsRefused(t *testing.T) {
 		"planes.csv":  "N14228,UA\nN24211,AA\n",
 		"prices.csv":  "tea,$4\nrice,$5\n",
 		"numbers.csv": "1\n2\n",
+		"missing.csv": "ada,NA\nalan,3\n",
+		"mysql.csv":   "ada,\\N\nalan,London\n",
+		"o-0-0.csv":   "YWJj,aGVsbG8gd29ybGQh\nYWJk,b3RoZXIgdmFsdWUh\n",
 		"tildes.csv":  "a~b\nx~y\n",
 	} {
 		t.Run(name, textCase{content: content, options: Options{Name: name}, told: "--input-format lines"}.run)
@@ -39,6 +42,7 @@ func TestTheContentOrTheNameIsEvidenceOfAFormat(t *testing.T) {
 		"ids":             {content: "id\n1\n", rows: `{"id":1}`, told: "one column"},
 		"people.txt":      {content: "First name\tCity\nAda\tRome\n", rows: `{"First name":"Ada","City":"Rome"}`},
 		"units":           {content: "place,Q1 2026 [€]\nRome,4\n", rows: `{"place":"Rome","Q1 2026 [€]":4}`},
+		"regions.csv":     {content: "year,NA\n2026,4\n", rows: `{"year":2026,"NA":4}`},
 		"ordinals.csv":    {content: "1st,2nd\nAda,Alan\n", rows: `{"1st":"Ada","2nd":"Alan"}`},
 		"survey.csv":      {content: "Why: or why not?,Who\nso,me\n", rows: `{"Why: or why not?":"so","Who":"me"}`},
 		"a flag for CSV":  {content: "a\nb\n", options: Options{Format: CSV}, rows: `{"a":"b"}`, told: "one column"},
