@@ -70,7 +70,7 @@ func compareHeader(header sampleRow, rows []sampleRow) (differs, resembles bool)
 }
 
 // kinds counts the cells of a column that are not missing.
-type kinds struct{ values, typed, coded, same, encoded int }
+type kinds struct{ values, typed, coded, same, encoded, numbered int }
 
 // countKinds counts the cells at an index, which are below the given name.
 func countKinds(name []byte, at int, rows []sampleRow) (c kinds) {
@@ -90,6 +90,9 @@ func countKinds(name []byte, at int, rows []sampleRow) (c kinds) {
 		if isBase64(text) {
 			c.encoded++
 		}
+		if isNumbered(text) {
+			c.numbered++
+		}
 	}
 	return c
 }
@@ -98,8 +101,17 @@ func (c kinds) most(count int) bool { return 2*count > c.values }
 
 // includes reports whether a name looks like another value of the column.
 func (c kinds) includes(name []byte) bool {
-	return isTyped(name) && c.most(c.typed+c.same) || isCoded(name) && c.most(c.coded+c.same) ||
+	isCode := isCoded(name) && (!isNumbered(name) || c.numbered > 0)
+	return isTyped(name) && c.most(c.typed+c.same) || isCode && c.most(c.coded+c.same) ||
 		isBase64(name) && c.most(c.encoded) || c.same > 1 && 4*c.same >= c.values
+}
+
+// isNumbered reports whether a cell is a word with a number, like the name sha256 or the value user123.
+func isNumbered(text []byte) bool {
+	const leastLetters = 3
+	word := bytes.TrimRightFunc(text, unicode.IsDigit)
+	return len(word) >= leastLetters && len(word) < len(text) &&
+		!bytes.ContainsFunc(word, func(r rune) bool { return !unicode.IsLetter(r) && r != '_' })
 }
 
 func isBase64(text []byte) bool {
