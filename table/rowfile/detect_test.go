@@ -47,6 +47,7 @@ func TestTheContentOrTheNameIsEvidenceOfAFormat(t *testing.T) {
 		"hashes.csv":      {content: "sha256,path\nab12cd34,a\n", rows: `{"sha256":"ab12cd34","path":"a"}`},
 		"ordinals.csv":    {content: "1st,2nd\nAda,Alan\n", rows: `{"1st":"Ada","2nd":"Alan"}`},
 		"survey.csv":      {content: "Why: or why not?,Who\nso,me\n", rows: `{"Why: or why not?":"so","Who":"me"}`},
+		"a progress bar":  {content: "1%\r2%\r3%\rdone\n", options: Options{Format: Lines}, rows: "1%\r2%\r3%\rdone"},
 		"a flag for CSV":  {content: "a\nb\n", options: Options{Format: CSV}, rows: `{"a":"b"}`, told: "one column"},
 		"a flag for JSON": {content: "\"a\"\n", options: Options{Format: JSONLines}, rows: `"a"`},
 	} {

@@ -41,7 +41,9 @@ func (r *Reader) openText(raw *bufio.Reader) error {
 		bytes.IndexByte(start.text[:min(first+1, len(start.text))], 0) >= 0 {
 		return errZeros
 	}
-	if bytes.Count(start.text, []byte("\r")) > 2*countLines(start.text) {
+	// Only the cells of a table can have line feeds although its lines end with CR.
+	if feeds := countLines(start.text); bytes.Count(start.text, []byte("\r")) > 2*feeds &&
+		(feeds == 0 || r.options.Format != Lines) {
 		mendReturns(start.text)
 		in = returnsAsNewlines{in}
 	}
