@@ -19,17 +19,35 @@ const formatLines = 20
 // namedFormat returns CSV or JSON if a file's extension says so, also before that of a compression. Otherwise it
 // returns "".
 func namedFormat(name string) string {
-	name = strings.ToLower(name)
-	for slices.Contains([]string{".gz", ".gzip", ".zst", ".zstd", ".bz2", ".lz4", ".zip"}, path.Ext(name)) {
-		name = strings.TrimSuffix(name, path.Ext(name))
-	}
-	switch path.Ext(name) {
+	switch contentExtension(name) {
 	case ".csv", ".tsv", ".tab", ".psv":
 		return CSV
 	case ".json", ".jsonl", ".ndjson":
 		return JSON
 	}
 	return ""
+}
+
+// contentExtension returns the extension of a name in lower case, after those of compressions are removed.
+func contentExtension(name string) string {
+	name = strings.ToLower(name)
+	for slices.Contains([]string{".gz", ".gzip", ".zst", ".zstd", ".bz2", ".lz4", ".zip"}, path.Ext(name)) {
+		name = strings.TrimSuffix(name, path.Ext(name))
+	}
+	return path.Ext(name)
+}
+
+// checkArrayLines fails if a file's name says that each line is a row, but its first line would be split into rows.
+func (r *Reader) checkArrayLines(start sample) error {
+	if o := &r.options; r.Format != JSON || o.Format != "" || o.Array != "" ||
+		!slices.Contains([]string{".jsonl", ".ndjson"}, contentExtension(o.Name)) {
+		return nil
+	}
+	if lines, _ := firstLines(start.text); lines[0][0] != '[' || !jsonscan.Valid(lines[0]) {
+		return nil
+	}
+	return errors.New("its first line is an array: pass --input-format jsonl to take each line as a value, or " +
+		"--input-format json to take each element as one")
 }
 
 // textFormat returns the format of a text. CSV means only that it is not JSON: checkHeader then asks for evidence.

@@ -55,3 +55,16 @@ func TestTheContentOrTheNameIsEvidenceOfAFormat(t *testing.T) {
 		t.Run(name, c.run)
 	}
 }
+
+func TestArraysInJSONLinesAreSplitOnlyOnRequest(t *testing.T) {
+	const batches = `[{"a":1},{"a":2}]` + "\n" + `[{"a":3}]`
+	for name, c := range map[string]textCase{
+		"one.jsonl":      {content: "[1,2]\n", told: "--input-format jsonl"},
+		"batches.ndjson": {content: batches, told: "--input-format jsonl"},
+		"lines.jsonl":    {content: batches, options: Options{Format: JSONLines}, rows: batches},
+		"elements.jsonl": {content: "[1,2]\n", options: Options{Format: JSON}, rows: "1\n2"},
+	} {
+		c.options.Name = name
+		t.Run(name, c.run)
+	}
+}

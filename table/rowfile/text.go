@@ -3,6 +3,7 @@ package rowfile
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -51,7 +52,7 @@ func (r *Reader) openText(raw *bufio.Reader) error {
 		r.openLines(start, in)
 		return nil
 	}
-	if err := r.detectDump(start); err != nil {
+	if err := cmp.Or(r.checkArrayLines(start), r.detectDump(start)); err != nil {
 		return err
 	}
 	if r.options.Encoding == nil && !r.Dump { // kcat copies binary data into its strings
