@@ -95,6 +95,9 @@ func (r *Reader) openCSV(start sample, c *cutter) error {
 		return fmt.Errorf("the header: %w", errNotUTF8)
 	}
 	names = t.nameColumns(names)
+	for i := range t.columns {
+		c.growth += len(t.columns[i].label)
+	}
 	for _, field := range r.options.Fields {
 		at, err := t.findColumn(names, field)
 		if err != nil {

@@ -21,3 +21,14 @@ func TestLargeTextTakesLittleMemory(t *testing.T) {
 		})
 	}
 }
+
+func TestALongHeaderDoesNotInflateAPiece(t *testing.T) {
+	const name = 64 << 10
+	r, err := Open(strings.NewReader("id,"+strings.Repeat("n", name)+"\n"+strings.Repeat("1,2\n", pieceRows)), Options{Format: CSV})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if p := new(Piece); r.Next(p) != nil || p.Len()*name > 8<<20 {
+		t.Errorf("a piece has %d rows of %d KiB", p.Len(), name>>10)
+	}
+}

@@ -26,6 +26,8 @@ const (
 	// pieceBytes and pieceRows limit the size of a Piece, so that it stays in the CPU cache while it is decoded.
 	pieceBytes = 256 << 10
 	pieceRows  = 4096
+	// pieceGrowth limits what the names of columns, which each row repeats, add to a Piece.
+	pieceGrowth = 4 << 20
 	// sampleBytes is how much of a text is used to detect its format: a few thousand rows.
 	sampleBytes = 1 << 20
 	// MaxRowBytes limits the size of a row, and thus the memory used for text without line breaks. It is well above the

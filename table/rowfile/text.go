@@ -213,6 +213,8 @@ type cutter struct {
 	// advice is appended to the error about a row that is cut off.
 	advice string
 	skip   int64 // the number of leading title and header lines to skip
+	// growth is how many bytes each row gains when it is decoded.
+	growth int
 
 	count int64  // lines or rows consumed so far
 	empty int    // the number of consecutive cuts without content
@@ -284,7 +286,7 @@ func (c *cutter) read(p *Piece, size int) {
 }
 
 func (c *cutter) cutRows(p *Piece) (used int) {
-	for used < len(p.text) && len(p.rows) < pieceRows && c.empty <= maxEmptyLines {
+	for used < len(p.text) && len(p.rows) < pieceRows && len(p.rows)*c.growth < pieceGrowth && c.empty <= maxEmptyLines {
 		next := c.split(p.text[used:], c.err == io.EOF && len(p.text) >= len(c.rest))
 		if next.size == 0 {
 			break
