@@ -40,3 +40,15 @@ func TestALargeParquetRowIsRefusedBeforeItTakesMemory(t *testing.T) {
 		})
 	}
 }
+
+func TestLargeParquetPagesAreLimitedTogether(t *testing.T) {
+	type wide struct {
+		A, B, C, D, E, F, G, H string `parquet:",plain"`
+	}
+	s := strings.Repeat("x", 20<<20)
+	content := parquetOf(t, []wide{{s, s, s, s, s, s, s, s}}, parquet.Compression(&parquet.Zstd),
+		parquet.DataPageStatistics(false), parquet.SkipPageBounds("A"), parquet.SkipPageBounds("B"),
+		parquet.SkipPageBounds("C"), parquet.SkipPageBounds("D"), parquet.SkipPageBounds("E"),
+		parquet.SkipPageBounds("F"), parquet.SkipPageBounds("G"), parquet.SkipPageBounds("H"))
+	textCase{content: content, told: errLargePage.Error()}.run(t)
+}

@@ -21,12 +21,14 @@ const (
 	// A page is decoded at once. Some writers put a whole column into one, so a page may exceed maxPageBytes if it is at
 	// most maxPageRatio times its stored size. pageValueBytes estimates what decoding takes for a value and its levels.
 	maxPageBytes, maxPageRatio, pageValueBytes = 128 << 20, 100, 10
+	// usualPageBytes is well above the 1 MiB at which most writers end a page.
+	usualPageBytes = 4 << 20
 )
 
 var (
 	errManyValues = fmt.Errorf("a row has more than %d fields and elements: split it, or omit its column", maxRowValues)
 	errLargeRow   = fmt.Errorf("a row is larger than %d MiB: split it, or omit its largest column", MaxRowBytes>>20)
-	errLargePage  = fmt.Errorf("a page would take more than %d MiB, and %d times its stored size: write the file with "+
+	errLargePage  = fmt.Errorf("pages would take more than %d MiB, and %d times their stored size: write the file with "+
 		"smaller rows or row groups", maxPageBytes>>20, maxPageRatio)
 )
 
@@ -48,6 +50,22 @@ type pageGuard struct {
 	in        io.ReaderAt
 	next, end int64 // the positions of the next header and of the chunk's end
 	refused   bool  // the reader has reached a page that is too large
+
+	// The columns of a row group each hold a page. inflated is the size of this one's, if it is large and far larger than
+	// it is stored, and shared is the sum of those.
+	inflated int64
+	shared   *int64
+}
+
+// admit reports whether a page, which replaces the column's previous one, may be decoded.
+func (g *pageGuard) admit(header *format.PageHeader) bool {
+	*g.shared -= g.inflated
+	if g.inflated = int64(header.UncompressedPageSize); g.inflated <= max(usualPageBytes,
+		maxPageRatio*int64(header.CompressedPageSize)) {
+		g.inflated = 0
+	}
+	*g.shared += g.inflated
+	return *g.shared <= maxPageBytes && !isTooLarge(header)
 }
 
 // ReadAt implements io.ReaderAt.
@@ -59,7 +77,7 @@ func (g *pageGuard) ReadAt(p []byte, position int64) (int, error) {
 		switch {
 		case invalid != nil || header.CompressedPageSize < 0:
 			g.next = math.MaxInt64 // parquet-go reports it
-		case isTooLarge(&header):
+		case !g.admit(&header):
 			g.refused = true
 			return int(g.next - position), errLargePage
 		default:

@@ -12,10 +12,10 @@ import (
 // with a seek past the dictionary page, and loads that page later without verifying its checksum.
 func readRows(in RandomAccess, group parquet.RowGroup, stored []format.ColumnChunk) parquet.RowReadSeekCloser {
 	var chunks []parquet.ColumnChunk
-	sources := chunkSources(in, stored)
+	sources, shared := chunkSources(in, stored), new(int64)
 	for i, chunk := range group.ColumnChunks() {
 		start := chunkStart(&stored[i])
-		guard := &pageGuard{in: sources[i], next: start, end: start + stored[i].MetaData.TotalCompressedSize}
+		guard := &pageGuard{in: sources[i], next: start, end: start + stored[i].MetaData.TotalCompressedSize, shared: shared}
 		chunks = append(chunks, sequentialChunk{chunk.(*parquet.FileColumnChunk), guard})
 	}
 	return parquet.NewColumnChunkRowReader(chunks)
