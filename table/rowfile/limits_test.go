@@ -3,6 +3,8 @@ package rowfile
 import (
 	"strings"
 	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 func TestLargeTextTakesLittleMemory(t *testing.T) {
@@ -30,5 +32,18 @@ func TestALongHeaderDoesNotInflateAPiece(t *testing.T) {
 	}
 	if p := new(Piece); r.Next(p) != nil || p.Len()*name > 8<<20 {
 		t.Errorf("a piece has %d rows of %d KiB", p.Len(), name>>10)
+	}
+}
+
+func TestASinkLineWithManyCommasTakesLittleMemory(t *testing.T) {
+	value := strings.Repeat(",", 1<<20)
+	line, record := []byte("YQ==,"+value+",7,5"), new(kgo.Record)
+	c := &cells{columns: []string{"key", "value", "offset", "timestamp"}, rawValue: true}
+	var err error
+	if bytes := allocated(func() { err = c.read(line, record) }); bytes > 1<<20 {
+		t.Errorf("%d MiB were allocated", bytes>>20)
+	}
+	if err != nil || string(record.Key) != "a" || string(record.Value) != value || record.Timestamp.UnixMilli() != 5 {
+		t.Errorf("got the key %q, %d bytes and %v: %v", record.Key, len(record.Value), record.Timestamp, err)
 	}
 }

@@ -46,12 +46,14 @@ func (c *cells) split(text []byte, whole bool) cut {
 
 // read fills a record from a line. The sink writes nothing for null.
 func (c *cells) read(line []byte, record *kgo.Record) (err error) {
-	found := bytes.Split(line, []byte(","))
-	if at, extra := slices.Index(c.columns, valueField), len(found)-len(c.columns); extra > 0 && c.rawValue {
-		found = slices.Replace(found, at, at+extra+1, bytes.Join(found[at:at+extra+1], []byte(",")))
+	if count := bytes.Count(line, []byte(",")) + 1; count < len(c.columns) || count > len(c.columns) && !c.rawValue {
+		return fmt.Errorf("it has %d cells instead of %d: check --columns and --base64", count, len(c.columns))
 	}
-	if len(found) != len(c.columns) {
-		return fmt.Errorf("it has %d cells instead of %d: check --columns and --base64", len(found), len(c.columns))
+	at := slices.Index(c.columns, valueField)
+	found := bytes.SplitN(line, []byte(","), at+1)
+	for range len(c.columns) - at - 1 { // the cells after the value are found from the end
+		last := bytes.LastIndexByte(found[at], ',')
+		found = slices.Replace(found, at, at+1, found[at][:last], found[at][last+1:])
 	}
 	for i := 0; i < len(found) && err == nil; i++ {
 		switch column, cell := c.columns[i], found[i]; {
