@@ -96,6 +96,13 @@ func TestSinksAreNotSeenInOrdinaryNames(t *testing.T) {
 	}
 }
 
+func TestAFileThatIsOnlyNamedLikeASinksGetsAdviceThatWorks(t *testing.T) {
+	u := newUser(t)
+	save(t, "train/0/000000000139.json", "{\n  \"n\": 1\n}\n")
+	u.firn("import t train --create", 1, "--layout plain")
+	u.firn("import t train --create --layout plain", 0, "imported 1 record")
+}
+
 func TestSinkRowsAreCountedAgainstTheOffsets(t *testing.T) {
 	u := newUser(t)
 	save(t, sinkName("a", 0, 0, ".bin"), "a\nb\nc\n")

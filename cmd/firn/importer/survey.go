@@ -234,6 +234,9 @@ func (j *job) surveyFirstRows(in *input, piece *rowfile.Piece, found *survey) er
 	if err := j.checkFields(in, &fields); err != nil || good > 0 || j.toleratesBadStart(in) {
 		return err
 	}
+	if in.sink != nil && j.layout == autoLayout {
+		fault = fmt.Errorf("%w; its name is like that of a sink's file: if it is none, pass --layout plain", fault)
+	}
 	return fmt.Errorf("none of the first rows can be imported (--force continues anyway); %w", fault)
 }
 
