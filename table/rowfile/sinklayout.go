@@ -26,6 +26,7 @@ type SinkLayout struct {
 	AnyName     bool   // the sink can be set to names without a partition and an offset
 
 	paths    []sinkPath // the first that matches applies
+	rival    []sinkPath // these replace paths if all files match one; a single path can match both
 	envelope *envelope  // nil if rows are always bare values
 	// texts has the format of a text by its extension. The key "" is for all others; without it, the content decides.
 	texts map[string]string
@@ -50,6 +51,7 @@ func SinkLayouts() []*SinkLayout {
 		usual             = part + `(?P<extension>(?:\.\w+)??\.(?:json|avro|parquet|bin)(?:\.gz)?)$`
 		small             = `0|[1-9]\d{0,2}|000\d{1,9}` // a partition that is no year or month
 		plain             = `0|[1-9]\d{0,18}`
+		day               = `-20[1-9]\d(?:0[1-9]|1[0-2])[0-3]\d(?:[0-2]\d)?` // with or without an hour
 		// Lenses names compressed JSON .gz, without .json.
 		lenses = `(?:[_-][^./]*)?(?P<extension>\.(?:json|avro|parquet|text|bytes|csv)(?:\.gz)?|\.gz)$`
 	)
@@ -79,6 +81,10 @@ func SinkLayouts() []*SinkLayout {
 			path(Likely, dated, `^`+topic, `-`, small, plain, `(?P<extension>\.gz|\.snappy|\.zst)?$`),
 			path(Possible, dated, `^`+topic, `-`, small, plain, extension),
 			path(NoEvidence, nil, `^`+topic, `-`, `\d{1,6}`, `\d{1,20}`, extension),
+		},
+		rival: []sinkPath{
+			path(Likely, dated, `^`+topic, `-`, small, `\d{1,20}`, day+`(?P<extension>\.gz|\.snappy|\.zst)?$`),
+			path(Possible, dated, `^`+topic, `-`, `\d{1,10}`, `\d{1,20}`, day+extension),
 		},
 		envelope: &envelope{
 			members: []string{"key", "value", "headers", "offset", "timestamp"}, needs: [][]string{{"value"}},
@@ -112,6 +118,18 @@ type SinkName struct {
 	Offset    int64
 	Part      string // .keys or .headers; empty for values
 	Suffix    string // Part and the extension
+}
+
+// Fitting returns the variant of the layout that has written all the given paths.
+func (l *SinkLayout) Fitting(paths []string) *SinkLayout {
+	variant := *l
+	variant.paths = l.rival
+	for _, path := range paths {
+		if _, ok := variant.Parse(path); !ok {
+			return l
+		}
+	}
+	return &variant
 }
 
 // Parse reports whether a path is one that the sink can write.

@@ -76,7 +76,7 @@ func (j *job) chooseLayout(ctx context.Context) (err error) {
 	j.reading.RejectCutRow = j.layout == plainLayout || len(j.singles) > 0
 	sortNaturally(j.inputs)
 	var sink *rowfile.SinkLayout
-	layouts := rowfile.SinkLayouts()
+	layouts := j.sinkLayouts()
 	if at := slices.IndexFunc(layouts, func(l *rowfile.SinkLayout) bool { return layout(l.Name) == j.layout }); at >= 0 {
 		sink = layouts[at]
 	} else if j.layout == autoLayout {

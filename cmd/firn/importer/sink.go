@@ -32,7 +32,7 @@ func (j *job) useSink(ctx context.Context, sink *rowfile.SinkLayout) (err error)
 			"to continue, or import them into a new topic")
 	}
 	_, _, evidence := j.likeliestSink([]*rowfile.SinkLayout{sink})
-	other, in, most := j.likeliestSink(rowfile.SinkLayouts())
+	other, in, most := j.likeliestSink(j.sinkLayouts())
 	if evidence == rowfile.NoEvidence && most >= rowfile.Likely {
 		return fmt.Errorf("%s is named like a file of the S3 sink of %s: pass --layout %s", in.name, other.Maker, other.Name)
 	}

@@ -19,7 +19,7 @@ const sampledSinkFiles = 20
 // detectSink returns the layout of the sink that has written the inputs, or nil. Where ordinary files can have the same
 // names, the first rows must agree.
 func (j *job) detectSink(ctx context.Context) (*rowfile.SinkLayout, error) {
-	sink, in, evidence := j.likeliestSink(rowfile.SinkLayouts())
+	sink, in, evidence := j.likeliestSink(j.sinkLayouts())
 	if evidence == rowfile.NoEvidence || evidence == rowfile.Certain {
 		return sink, nil
 	}
@@ -37,6 +37,21 @@ func (j *job) detectSink(ctx context.Context) (*rowfile.SinkLayout, error) {
 	}
 	return nil, fmt.Errorf("%s is named like a file of the S3 sink of %s, but %s. Pass --layout %s to restore the "+
 		"records, or --layout plain to take each row as a value", in.name, sink.Maker, seen, sink.Name)
+}
+
+// sinkLayouts returns the known layouts, each in the variant that fits the names of the inputs.
+func (j *job) sinkLayouts() []*rowfile.SinkLayout {
+	var paths []string
+	for _, in := range j.inputs {
+		for _, f := range in.files {
+			paths = append(paths, f.Path())
+		}
+	}
+	layouts := rowfile.SinkLayouts()
+	for i, l := range layouts {
+		layouts[i] = l.Fitting(paths)
+	}
+	return layouts
 }
 
 // likeliestSink returns the layout for which a name is the strongest evidence, with that input.
