@@ -63,6 +63,29 @@ func TestOffsetsSurviveARestoreSoonAfterAnUndo(t *testing.T) {
 	}
 }
 
+// The output of a job goes back to the restore point, so its position must not be a later one from a checkpoint.
+func TestOffsetsOfATopicThatWasCreatedAfterThePointAreNotRestored(t *testing.T) {
+	testbed.InCluster(t, 1, 1, []string{"offsets.topic.replication.factor=1"}, func(c *testbed.Cluster) {
+		c.Begin(1)
+		c.CreateOn([]int{1}, "output", testbed.Tiered(nil))
+		c.CommitOffsets("g", "output", 0)
+		c.Sleep(time.Minute)
+		points := objectstoretest.KeyContains("/backup/points/")
+		c.Members[1].Bucket.SetRules(objectstoretest.Rule{When: points, Then: objectstoretest.Refuse()})
+		c.Sleep(10 * time.Second)
+		c.CreateOn([]int{1}, "input", testbed.Tiered(nil))
+		c.ProduceBatches("input", 0, 0, 600)
+		c.CommitOffsets("g", "input", 42)
+		c.Sleep(5 * time.Minute) // the uploads stop waiting for the backup
+		c.Crash(machine.LoseAllUnsynced, 1)
+		c.Wipe(1)
+		c.Restore(1, firn.RestoreOptions{AllowDamaged: true})
+		c.Begin(1)
+		testbed.ExpectEqual(c.T, "the input has records", c.EndOf("input", 0) > 42, true)
+		c.ExpectOffset("g", "input", -1)
+	})
+}
+
 // afterLostMetadata deletes topic t, which has 300 records and an offset of group g. Node 4 then stops, misses what
 // the function missed does on the controller 1, and is recovered without it.
 func afterLostMetadata(t *testing.T, uploaded bool, missed, check func(c *testbed.Cluster, sent *[]*kgo.Record)) {

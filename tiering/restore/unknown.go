@@ -10,14 +10,15 @@ import (
 )
 
 // withUnknownTopics returns the restore point's groups, plus the checkpoint's committed offsets (listed) in the topics
-// that come back with records although the restore point does not know them. A restore point has no offsets of a topic
-// that was deleted at its time, so groups would otherwise lose their positions after an undo.
+// that are older than the restore point although it does not know them. A restore point has no offsets of a topic that
+// was deleted at its time, so groups would otherwise lose their positions after an undo. A newer topic gets no offsets,
+// because a job would skip the input whose output has gone back to the point.
 func (p *planner) withUnknownTopics(b *Backup, listed []checkpoint.Group) []checkpoint.Group {
 	unknown := map[string]kafka.TopicID{}
 	for i := range p.plan.Topics {
 		topic := &p.plan.Topics[i]
 		if b.Point.Entry(kafka.TopicIDPartition{ID: topic.ID}) == nil && !b.Point.LeavesOut(topic.ID) &&
-			!topic.comesBackEmpty() {
+			topic.hasRecordsBefore(b.Point.At) {
 			unknown[topic.Name] = topic.ID
 		}
 	}
@@ -51,4 +52,14 @@ func (p *planner) withUnknownTopics(b *Backup, listed []checkpoint.Group) []chec
 
 func comparePartitions(a, b checkpoint.Offset) int {
 	return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
+}
+
+// hasRecordsBefore reports whether the topic has a segment that was begun before a time, or at an unknown one.
+func (t *Topic) hasRecordsBefore(ms int64) bool {
+	for i := range t.Partitions {
+		if items := t.Partitions[i].Items; len(items) > 0 && items[0].Summary().FirstAppendedAt < ms {
+			return true
+		}
+	}
+	return false
 }
