@@ -136,7 +136,7 @@ func (b *bucket) list(ctx context.Context, root, prefix string, pattern []string
 			rest := strings.Join(elements[at+1:], "/")
 			if name, all := b.written+object.Key[:len(object.Key)-len(rest)], *b.skipped; len(all) == 0 ||
 				all[len(all)-1] != name {
-				*b.skipped = append(all, name)
+				*b.skipped = append(*b.skipped, name)
 			}
 		}
 		return nil

@@ -83,9 +83,10 @@ func (j *job) compare(ctx context.Context, in *input, candidates func() []stored
 		if err = j.open(ctx, in); err == nil {
 			piece, err = in.reader.Peek()
 		}
-		if err == nil {
+		switch err {
+		case nil:
 			err = in.readOpening(piece)
-		} else if err == io.EOF {
+		case io.EOF:
 			in.opening, err = new(opening), nil
 		}
 		if err != nil {

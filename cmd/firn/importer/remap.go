@@ -57,7 +57,8 @@ func (j *job) settleMapping(pages []*page) error {
 	for _, g := range pages {
 		m := g.committed.storedMapping
 		// Runs that start together may store different mappings with the same number.
-		if g.committed.Records > 0 && m.Flags != "" && (m.Number > last.Number || m.Number == last.Number && last.Flags != own) {
+		newer := m.Number > last.Number || m.Number == last.Number && last.Flags != own
+		if g.committed.Records > 0 && m.Flags != "" && newer {
 			last = m
 		}
 	}

@@ -15,7 +15,7 @@ import (
 const lookBackParts = 10
 
 // copied describes what the earlier windows of a replay with a relative --until have selected: the records before
-// Until, below each partition's offset in Ends. Windows and offsets only advance, so the last window implies the others.
+// Until, below each partition's offset in Ends. Windows and offsets only advance, so the last one implies the others.
 type copied struct {
 	Until time.Time       `json:"until"`
 	Ends  map[int32]int64 `json:"ends"`
