@@ -173,6 +173,8 @@ func ParseDump(text []byte) (record *kgo.Record, err error) {
 		return nil, fmt.Errorf("a dumped record has no field %.60s: remove it, or use --layout plain", d.unknown)
 	case d.value != nil && d.payload != nil:
 		return nil, errors.New(`it has both "value" and "payload": remove one, or use --layout plain`)
+	case d.payload != nil && HasManyHeaders(d.headers, 2), d.payload == nil && HasManyHeaders(d.headers, 1):
+		return nil, ErrManyHeaders
 	case d.payload != nil:
 		record, err = d.kcatRecord()
 	case !utf8.Valid(text):

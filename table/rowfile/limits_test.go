@@ -47,3 +47,36 @@ func TestASinkLineWithManyCommasTakesLittleMemory(t *testing.T) {
 		t.Errorf("got the key %q, %d bytes and %v: %v", record.Key, len(record.Value), record.Timestamp, err)
 	}
 }
+
+func TestARowWithTooManyHeadersTakesLittleMemory(t *testing.T) {
+	many := func(header string) string { return strings.Repeat(header+",", 1<<19) + header }
+	for name, c := range map[string]struct {
+		row     string
+		options Options
+	}{
+		"a list":    {row: `{"value":1,"headers":[` + many(`{"key":""}`) + `]}`, options: Options{Sink: SinkLayouts()[1]}},
+		"an object": {row: `{"value":1,"headers":{` + many(`"a":"b"`) + `}}`, options: Options{Sink: SinkLayouts()[1]}},
+		"cells": {row: "YQ==," + strings.Repeat("YQ==:YQ==;", 1<<19),
+			options: Options{Sink: SinkLayouts()[1], Columns: []string{"value", "headers"}}},
+		"firn's dump": {row: `{"topic":"t","offset":0,"timestamp_type":"create","key":"","value":"","headers":[` + many(`{"key":""}`) + `]}`},
+		"kcat's dump": {row: `{"topic":"t","offset":0,"tstype":"create","key":"","payload":"","headers":[` + many(`"a","b"`) + `]}`},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bytes := allocated(func() {
+				in := strings.NewReader(c.row + "\n")
+				open := func() (*Reader, error) { return OpenSink(in, nil, nil, "o-0-0", c.options) }
+				if c.options.Sink == nil {
+					open = func() (*Reader, error) { return Open(in, Options{Format: JSONLines, Dumps: RequireDumps}) }
+				}
+				r, err := open()
+				rows, err := describeRows(r, err, func(*Row) string { return "a record" })
+				if len(rows) == 0 || !strings.HasPrefix(rows[0], "bad 1: it has more than 65536 headers") {
+					t.Errorf("got %q, %v", rows, err)
+				}
+			})
+			if bytes > 10*uint64(len(c.row)) {
+				t.Errorf("%d MiB were allocated", bytes>>20)
+			}
+		})
+	}
+}

@@ -7,6 +7,8 @@ import (
 	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/firnlog/firn/internal/records"
 )
 
 // cells describes the CSV of Aiven's sink: parts of a record between commas, without a header or quotes.
@@ -79,6 +81,9 @@ func (c *cells) read(line []byte, record *kgo.Record) (err error) {
 
 // cellHeaders parses NAME:VALUE;NAME:VALUE; with both in Base64.
 func cellHeaders(cell []byte) (headers []kgo.RecordHeader, err error) {
+	if bytes.Count(cell, []byte(":")) > records.MaxHeaders {
+		return nil, records.ErrManyHeaders
+	}
 	for pair := range bytes.SplitSeq(bytes.TrimSuffix(cell, []byte(";")), []byte(";")) {
 		name, value, found := bytes.Cut(pair, []byte(":"))
 		if !found {

@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/firnlog/firn/internal/records"
 )
 
 // The kinds of companions, as their names spell them.
@@ -136,6 +138,9 @@ func (c *companion) tombstone(p *Piece) (rawRow, error) {
 func sinkHeaders(text []byte) (headers []kgo.RecordHeader, err error) {
 	if text = bytes.TrimSpace(text); bytes.HasPrefix(text, []byte("{")) {
 		text = lookUp(text, []byte("headers"))
+	}
+	if records.HasManyHeaders(text, 1) {
+		return nil, records.ErrManyHeaders
 	}
 	var entries []struct {
 		Key   *string

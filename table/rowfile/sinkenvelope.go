@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/firnlog/firn/internal/jsonscan"
+	"github.com/firnlog/firn/internal/records"
 )
 
 // The parts of a record, as envelopes, Options.Columns and Options.Base64 name them.
@@ -121,6 +122,9 @@ func wrappedHeaders(text []byte) (headers []kgo.RecordHeader, err error) {
 	switch jsonscan.ByteAt(text, 0) {
 	case 0, 'n':
 	case '{':
+		if records.HasManyHeaders(text, 1) {
+			return nil, records.ErrManyHeaders
+		}
 		jsonscan.Members(text, func(name, value []byte) {
 			headers = append(headers, kgo.RecordHeader{Key: string(textOf(name)), Value: textOf(value)})
 		})
