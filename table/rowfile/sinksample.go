@@ -17,6 +17,7 @@ type SinkSample struct {
 	Timed   bool     // the sink has stored timestamps
 	Strings bool     // some bare values are JSON strings
 	Encoded []string // the parts of the records that may be either text or bytes in Base64
+	Raw     bool     // the values of Aiven's CSV are valid Base64, but look like words or numbers that are not encoded
 	Unsure  bool     // no value shows whether the values are in Base64, so another file may
 }
 
@@ -37,19 +38,31 @@ func (r *Reader) SampleSink() (s SinkSample, err error) {
 		s.Timed = s.Timed || !row.Record.Timestamp.IsZero()
 		s.Strings = s.Strings || r.Format == JSONLines && row.Value != nil && row.Text[0] == '"'
 		keys.add(row.Record.Key)
-		values.add(row.Record.Value)
+		if r.sink.cells == nil {
+			values.add(row.Record.Value)
+		} else { // the value is already decoded
+			values.add(base64.StdEncoding.AppendEncode(nil, row.Record.Value))
+		}
 		for _, header := range row.Record.Headers {
 			headers.add(header.Value)
 		}
 		return nil
 	})
 	if r.sink.cells != nil {
-		s.Fits = intact && (r.options.Columns != nil || lines.isLikely())
+		s.judgeCells(&r.options, intact, lines, values)
 		return s, nil
 	}
 	s.Fits, s.Encoded = r.Dump, r.encodedParts(keys, values, headers)
 	s.Unsure = r.options.Base64 == nil && r.isUntyped() && !values.invalid && s.Encoded == nil
 	return s, nil
+}
+
+// judgeCells completes the sample of Aiven's CSV. Only padding or both cases show that its values are in Base64.
+func (s *SinkSample) judgeCells(options *Options, intact bool, lines, values base64Guess) {
+	s.Fits = intact && (options.Columns != nil || lines.isLikely())
+	if options.Base64 == nil {
+		s.Raw, s.Unsure = values.seen && !values.padded && !values.mixed, !values.seen
+	}
 }
 
 // encodedParts names the parts that look like Base64, unless the file or the options tell text from bytes.
@@ -89,7 +102,8 @@ func (g *base64Guess) add(text []byte) {
 	g.seen, g.invalid, g.padded = true, err != nil, g.padded || text[len(text)-1] == '='
 	// The serializers of a schema registry start with a zero byte.
 	g.noise = g.noise || len(content) < 6 || content[0] != 0 && isBinaryText(content)
-	g.mixed = g.mixed || bytes.ContainsFunc(text[1:], unicode.IsUpper) && bytes.ContainsFunc(text, unicode.IsLower)
+	g.mixed = g.mixed || bytes.ContainsFunc(text[1:], unicode.IsUpper) &&
+		bytes.ContainsFunc(bytes.TrimPrefix(text, []byte("0x")), unicode.IsLower)
 }
 
 func (g *base64Guess) isLikely() bool { return g.seen && !g.invalid && (g.padded || !g.noise) }

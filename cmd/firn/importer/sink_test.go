@@ -147,3 +147,19 @@ func TestSinkTombstonesMayHaveAnyDirectory(t *testing.T) {
 	save(t, sinkName("partition=1", 1, 0, ".keys.json"), `"b"`+"\n")
 	u.firn("import t topics", 1, "values is missing")
 }
+
+func TestSinkCellsAreDecodedOnlyWithEvidenceOfBase64(t *testing.T) {
+	u := newUser(t)
+	for i, values := range []string{"00ff12ab\ndeadbeef", "0x00FF12\n0xABCDEF", "1234\n5678", "open\nshut"} {
+		topic := fmt.Sprint("t", i)
+		save(t, topic+"/o-0-00000000000000000000", "") // a tombstone shows nothing
+		save(t, topic+"/o-0-00000000000000000001", values)
+		line := "import " + topic + " " + topic + " --create"
+		u.firn(line, 1, "--base64 value", "--base64 none")
+		u.firn(line+" --base64 none", 0)
+		u.has(topic, "%v", "\n"+values+"\n")
+	}
+	u.firn("import decoded t0 --create --base64 value", 0, "imported 3 records")
+	save(t, "binary/o-0-00000000000000000000", inBase64("\x08\x96\x01\x12\x04abcd"))
+	u.firn("import binary binary --create", 0, "imported 1 record")
+}

@@ -99,6 +99,11 @@ func (j *job) checkSink(ctx context.Context) error {
 			return fmt.Errorf("%s: these parts of its records look like Base64: %s. Pass --base64 %[2]s to decode them, if "+
 				"the sink used ByteArrayConverter, or --base64 none to keep them as text", in.name, parts)
 		}
+		if j.sinkSample.Raw {
+			return fmt.Errorf("%s: its values may be Base64, but look like words, numbers or hexadecimal. Pass --base64 none "+
+				"to keep them, if the sink's format.output.fields.value.encoding is none, or --base64 value to decode them",
+				in.name)
+		}
 		if !j.sinkSample.Unsure {
 			break
 		}
