@@ -3,6 +3,8 @@ package rowfile
 import (
 	"bytes"
 	"fmt"
+	"path/filepath"
+	"regexp"
 	"slices"
 	"unicode"
 	"unicode/utf8"
@@ -10,6 +12,12 @@ import (
 
 // A header cell with more characters or words than these is no evidence of a header.
 const nameLetters, nameWords = 40, 4
+
+var (
+	// logName matches the names of logs, also after a rotation. Their short phrases are no evidence of a header.
+	logName  = regexp.MustCompile(`(?i)\.log(?:$|[._-])`)
+	logLevel = regexp.MustCompile(`(?i)^\[?(?:trace|debug|info|notice|warn|warning|error|severe|critical|fatal)\]?$`)
+)
 
 // checkHeader fails unless there is evidence that a text is a table whose header is rows[0]. Any text can be split into
 // cells, and a wrong guess would turn the first record into the names of columns.
@@ -27,6 +35,8 @@ func (t *table) checkHeader(rows []sampleRow) error {
 		saw = "is not JSON, although the file's name says so"
 	case claimed == "" && 2*len(below) < all:
 		saw = "is not JSON, and most later lines have another number of cells"
+	case header.hasLevel(below):
+		saw = "is not JSON, and has a log level like the lines below it"
 	case differs && (!single || header.hasNames(t.delimiter) || claimed == CSV):
 	case resembles:
 		saw = "is not JSON, and looks like the lines below it, not like a header"
@@ -34,13 +44,32 @@ func (t *table) checkHeader(rows []sampleRow) error {
 		saw = "is not JSON, and has no delimiter"
 	case single && t.reader.options.Delimiter == 0 && bytes.ContainsAny(header.text, "~^¦"):
 		saw = "has none of the usual delimiters"
-	case claimed == "" && !header.hasNames(t.delimiter):
+	case claimed == "" && (!header.hasNames(t.delimiter) || logName.MatchString(filepath.Base(t.reader.options.Name))):
 		saw = "is not JSON, and does not look like a header"
 	}
 	if saw == "" {
 		return nil
 	}
 	return unknownFormat(fmt.Sprintf("line %d (%.60q) %s", header.line, header.text, saw))
+}
+
+// hasLevel reports whether a cell is a log level, and so are most of those below it.
+func (r sampleRow) hasLevel(below []sampleRow) bool {
+	for i, c := range r.cells {
+		if !logLevel.Match(c.text) {
+			continue
+		}
+		levels := 0
+		for _, row := range below {
+			if i < len(row.cells) && logLevel.Match(row.cells[i].text) {
+				levels++
+			}
+		}
+		if 2*levels > len(below) {
+			return true
+		}
+	}
+	return false
 }
 
 // fits reports whether a row has a cell for each name in a header, and no further values.
