@@ -172,11 +172,17 @@ func (in *input) changedError() error {
 		from = " from this path (its position does not show whether that file had another first row)"
 	}
 	if e.reopened().rejected > 0 {
-		rejected = ". To add only corrections of rejected rows, import them from a separate file"
+		rejected = "\nTo add only corrections of rejected rows, import them from a separate file"
 	}
 	return fmt.Errorf("%s: it has changed within the %s that an earlier run has committed%s, up to line or row %d. "+
-		"Pass --accept-changes to send only the rows after that, or --snapshots to send all rows of each changed file, "+
-		"as for a nightly snapshot%s", in.name, human.Count(int(e.records), "record"), from, e.row, rejected)
+		"Pass the flag that says what has happened. It applies to all files of the run:\n"+
+		"  --rotated         a new log with the same first row has replaced it: sends it whole, and only the new rows of\n"+
+		"                    local files that have grown or been renamed\n"+
+		"  --snapshots       each version is a whole snapshot: sends all rows of each changed or grown file, even those\n"+
+		"                    that were sent before\n"+
+		"  --accept-changes  it was edited in place: sends only what follows line or row %[4]d, and never sends what is\n"+
+		"                    now before that, so a file that was replaced would lose rows%[5]s",
+		in.name, human.Count(int(e.records), "record"), from, e.row, rejected)
 }
 
 // noteUnmatched reports the earlier files that this run might be expected to continue, but does not.
@@ -192,7 +198,7 @@ func (j *job) noteUnmatched(pages []*page) {
 			case in != nil && !e.done:
 				j.noteOnce(in.name + ": warning: it counts as a new file, and the import of an earlier one with this path " +
 					"has stopped after " + rows)
-			case in != nil && !j.snapshots:
+			case in != nil && !j.snapshots && !j.rotated:
 				j.noteOnce(in.name + ": it has another first row than before, so it counts as a new file")
 			case !e.done && g.committed.Owner == j.runName:
 				j.noteOnce("an earlier run of this command has sent " + rows + " of a file that is now missing; if that " +

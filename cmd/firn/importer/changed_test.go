@@ -71,6 +71,31 @@ func TestRotatedLogContinuesUnderItsNewName(t *testing.T) {
 	u.has("t", "%v", "1\n3\n2\n4\n")
 }
 
+func TestRotatedLogsWithABannerArriveOnceWithTheFlagThatTheRefusalNames(t *testing.T) {
+	s := newSite(t)
+	const line = "import t d --create --value n"
+	save(t, "d/log", "n\n0\n1\n")
+	s.firn(line, 0)
+	save(t, "d/log.1", "n\n0\n1\n2\n")
+	save(t, "d/log", "n\n0\n3\n4\n")
+	s.firn(line, 1, "d/log: it has changed", "--rotated", "never sends")
+	s.firn(line+" --rotated", 0, "imported 4 records")
+	save(t, "d/log.2", "n\n0\n1\n2\n")
+	save(t, "d/log.1", "n\n0\n3\n4\n5\n")
+	save(t, "d/log", "n\n0\n6\n")
+	s.firn(line+" --rotated", 0, "imported 3 records")
+	save(t, "d/log", "n\n0\n7\n") // its predecessor has left the directory
+	s.firn(line+" --rotated", 0, "imported 2 records")
+	save(t, "d/log", "n\n0\n7\n8\n")
+	s.firn(line+" --rotated", 0, "imported 1 record")
+	s.firn(line+" --rotated", 0, "imported 0 records")
+	s.has("t", "%v", "0\n1\n0\n3\n4\n2\n0\n6\n5\n0\n7\n8\n")
+
+	earlier := s.finishedBy07("earlier", "n\n1\n4\n") + " f.1.csv --rotated"
+	save(t, "f.1.csv", "n\n1\n2\n3\n")
+	s.firn(earlier, 0, "imported 3 records")
+}
+
 func TestHalfWrittenLineIsReportedAndThenSentWhole(t *testing.T) {
 	for _, later := range []string{"log.csv", "log.1.csv"} {
 		t.Run(later, func(t *testing.T) {

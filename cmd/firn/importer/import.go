@@ -58,6 +58,7 @@ type request struct {
 	dryRun           bool
 	acceptChanges    bool
 	snapshots        bool
+	rotated          bool
 }
 
 // Command is `firn import`.
@@ -183,6 +184,8 @@ func (r *request) addSendingFlags(flags *pflag.FlagSet) {
 		"continue a file after its last committed row, even if the rows before have changed")
 	flags.BoolVar(&r.snapshots, "snapshots", false,
 		"import all rows of a file that has changed or grown, as for a nightly snapshot")
+	flags.BoolVar(&r.rotated, "rotated", false,
+		"take a changed file for a new one, and continue files that have grown or moved, as for logs with a banner")
 	flags.BoolVar(&r.dryRun, "dry-run", false, "read the files and report what would be imported, but change nothing")
 	flags.BoolVar(&r.noProgress, "no-progress", false, "do not show progress on a terminal")
 	r.sending.AddTransactionalFlags(flags)
@@ -202,8 +205,8 @@ func (j *job) settle(given func(flag string) bool) (err error) {
 	if j.partition != "" && j.repartition {
 		return errors.New("--partition and --repartition are mutually exclusive")
 	}
-	if j.snapshots && j.acceptChanges {
-		return errors.New("--snapshots and --accept-changes are mutually exclusive")
+	if j.snapshots && (j.acceptChanges || j.rotated) {
+		return errors.New("--snapshots is mutually exclusive with --accept-changes and --rotated")
 	}
 	if j.clientOptions, err = j.sending.Options(); err != nil {
 		return err

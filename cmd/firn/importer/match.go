@@ -127,6 +127,7 @@ func (j *job) match(ctx context.Context, pages []*page) (used []*page, err error
 		if err := j.matchRotated(ctx, index); err != nil {
 			return nil, err
 		}
+		j.releaseReplaced()
 	}
 	for _, in := range j.unplaced() {
 		j.takeUnchanged(in, index.withContent(in))
@@ -134,6 +135,7 @@ func (j *job) match(ctx context.Context, pages []*page) (used []*page, err error
 	if err := j.matchChanged(ctx, index, j.unplaced()); err != nil {
 		return nil, err
 	}
+	j.releaseReplaced()
 	if err := j.matchRenamed(ctx, pages); err != nil {
 		return nil, err
 	}
@@ -265,7 +267,7 @@ func (j *job) matchRenamed(ctx context.Context, pages []*page) error {
 	// Files with different names may well share a first row. But one with rejected rows is likely to be corrected.
 	for _, in := range j.unplaced() {
 		in.takeChanged(slices.DeleteFunc(alike[in], func(e storedEntry) bool {
-			return e.user != nil || e.reopened().rejected == 0 || j.snapshots
+			return e.user != nil || e.reopened().rejected == 0 || j.snapshots || j.rotated
 		}))
 	}
 	return nil

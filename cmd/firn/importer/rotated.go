@@ -32,7 +32,7 @@ func (j *job) matchRotated(ctx context.Context, index entryIndex) error {
 		in := inputs[i]
 		alike, err := j.compare(ctx, in, func() []storedEntry {
 			return slices.DeleteFunc(slices.Clone(entries), func(e storedEntry) bool {
-				return e.variant != in.variant || successors[e.entry].opening.head == in.opening.head
+				return e.variant != in.variant || !j.rotated && successors[e.entry].opening.head == in.opening.head
 			})
 		})
 		if err != nil {
@@ -46,6 +46,16 @@ func (j *job) matchRotated(ctx context.Context, index entryIndex) error {
 		}
 	}
 	return nil
+}
+
+// releaseReplaced implements --rotated: a file that does not begin with the committed rows of its entry is new, and
+// leaves that entry to the file that does.
+func (j *job) releaseReplaced() {
+	for _, in := range j.inputs {
+		if j.rotated && in.changed && len(in.continued([]storedEntry{{in.page, in.entry}})) == 0 {
+			in.release()
+		}
+	}
 }
 
 // release takes the input's entry away, if it has one. in may be nil.
