@@ -155,14 +155,15 @@ func (c *Checkpoint) joinReturned(shards []*shard, byID map[kafka.TopicID]*Topic
 		for _, mark := range s.deleted {
 			if topic := byID[mark.Topic.ID]; topic != nil {
 				for _, saved := range mark.Groups {
-					c.addSaved(topic, saved)
+					c.addSaved(topic, saved, false)
 				}
 			}
 		}
 	}
 }
 
-func (c *Checkpoint) addSaved(topic *Topic, saved command.SavedGroup) {
+// addSaved adds the offsets that a deletion has saved. They replace the group's own only if newer is true.
+func (c *Checkpoint) addSaved(topic *Topic, saved command.SavedGroup, newer bool) {
 	i, found := slices.BinarySearchFunc(c.Groups, saved.Name, func(g Group, name string) int {
 		return cmp.Compare(g.Name, name)
 	})
@@ -182,7 +183,7 @@ func (c *Checkpoint) addSaved(topic *Topic, saved command.SavedGroup) {
 		switch {
 		case !found:
 			group.Offsets = slices.Insert(group.Offsets, j, offset)
-		case !group.Offsets[j].TopicID.IsZero() && group.Offsets[j].TopicID != topic.ID: // same name, different topic
+		case newer, !group.Offsets[j].TopicID.IsZero() && group.Offsets[j].TopicID != topic.ID: // same name, different topic
 			group.Offsets[j] = offset
 		}
 	}

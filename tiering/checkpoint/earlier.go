@@ -95,7 +95,7 @@ func (c *Checkpoint) WithRecordsOf(older *Checkpoint) (merged *Checkpoint, lacks
 	for i := range older.Deleted {
 		if topic := merged.byID[older.Deleted[i].Topic.ID]; topic != nil { // the deletion has been undone since
 			for _, saved := range older.Deleted[i].Groups {
-				merged.addSaved(topic, saved)
+				merged.addSaved(topic, saved, true) // no group can commit in a deleted topic
 			}
 		}
 	}
