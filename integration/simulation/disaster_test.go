@@ -136,6 +136,20 @@ func promisesNewOffsets(saved *checkpoint.Checkpoint, id kafka.TopicIDPartition)
 	return found && p.Tier != nil && settings.IsTiered(topic.Configs) && topic.Name != settings.RegistryTopic
 }
 
+// getsNewOffsets is promisesNewOffsets, unless the log has skipped to an offset that the checkpoint does not know. It
+// needs the model's mutex.
+func (h *history) getsNewOffsets(saved *checkpoint.Checkpoint) bool {
+	var known int64
+	for _, t := range saved.Topics {
+		if t.ID == h.id.ID && int(h.id.Partition) < len(t.Partitions) {
+			p := &t.Partitions[h.id.Partition]
+			known = max(p.End, p.Ceiling, p.Watermark.Offset)
+		}
+	}
+	return promisesNewOffsets(saved, h.id) && !h.model.excuse("change-after-checkpoint",
+		slices.ContainsFunc(h.gaps, func(g gap) bool { return g.to > known }))
+}
+
 // rebind gives the ledgers of a topic to its successor, so that clients continue with that. It needs the model's mutex.
 func (s *simulation) rebind(from, to kafka.TopicID) {
 	for _, h := range s.model.histories {

@@ -84,7 +84,7 @@ func (e *episode) cutToSurvivor(
 		if known && h.spec.Tier == nil {
 			e.expectListed(h, r, report)
 		}
-		h.cutAt(cut{end: end, skipsOffsets: promisesNewOffsets(saved, h.id)})
+		h.cutAt(cut{end: end, skipsOffsets: h.getsNewOffsets(saved)})
 		// As after an unclean election, the survivor's uncommitted records may take the place of committed ones.
 		if h.mayHaveGap = true; r.End > end {
 			h.addLoss(&loss{from: end, to: r.End, measured: true, settled: time.Now()})

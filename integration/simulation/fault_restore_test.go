@@ -167,7 +167,7 @@ func (e *episode) cutLogs(saved *checkpoint.Checkpoint, report *firn.RestoreRepo
 		e.expectUploadsBack(saved, h, p)
 		e.expectLossListed(h, p, skew)
 		h.cutAt(cut{
-			end: p.End, skipsOffsets: promisesNewOffsets(saved, h.id), fromBucket: true, atPoint: point.isExact(h),
+			end: p.End, skipsOffsets: h.getsNewOffsets(saved), fromBucket: true, atPoint: point.isExact(h),
 		})
 		h.mayHaveGap = true
 		clear(h.corrupt)
