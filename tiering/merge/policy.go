@@ -108,7 +108,7 @@ func earliest(times ...int64) int64 {
 // neighbors.
 func (l limits) admits(g group) bool {
 	first, last := g.objects[0], g.objects[len(g.objects)-1]
-	if isHistory(first) || isHistory(last) {
+	if isHistory(first) { // history that follows a newer object cannot expire before that
 		l.spanMs = min(l.spanMs, historySpanMs)
 	}
 	return g.bytes <= l.bytes && len(g.objects) <= maxRun &&
