@@ -39,7 +39,7 @@ func (p *planner) withUnknownTopics(b *Backup, listed []checkpoint.Group) []chec
 		}
 		group := groups[from.Name]
 		// The sort is stable, so these replace the offsets of an earlier topic with the same name.
-		offsets := append(added, group.Offsets...)
+		offsets := slices.Concat(added, group.Offsets)
 		slices.SortStableFunc(offsets, comparePartitions)
 		group.Name = from.Name
 		group.Offsets = slices.CompactFunc(offsets, func(a, b checkpoint.Offset) bool {
