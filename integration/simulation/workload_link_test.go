@@ -169,8 +169,12 @@ func (m *migration) create(a *actor) {
 		Name: linkName, Bootstrap: []string{sourceAddress}, Keep: m.keep, Rate: oneOf[int64](a.random, 0, 0, 20_000),
 	}
 	a.insist("the link is created", func(context.Context) (err error) {
-		if _, exists := m.image().Link(linkName); !exists {
+		if found, exists := m.image().Link(linkName); !exists {
 			err = m.operate(a, "create", func(ctx context.Context, c link.Client) (any, error) { return c.Create(ctx, wanted) })
+		} else if found.Paused { // by a recovery, before it had any topic
+			err = m.operate(a, "resume", func(ctx context.Context, c link.Client) (any, error) {
+				return c.Resume(ctx, link.Change{Link: linkName})
+			})
 		}
 		if m.copyOf(m.originals()[0]) == nil {
 			return errors.Join(err, errors.New("it has no topics"))
