@@ -82,6 +82,7 @@ func ofReplicas() []Exemption {
 		{"stray-directory", guarantee, "a broker sets aside a log whose topic or assignment it does not know"},
 		{"unanswered-reassignment", limit, "a partition has the target of a request that got no response"},
 		{"rebalanced", guarantee, "automatic rebalancing moves a partition whose reassignment has taken effect"},
+		{"moved-off-failed-disk", guarantee, "a broker whose last log directory fails gives its replicas to others"},
 		{"moved-by-recovery", guarantee, "a restore or a quorum recovery after a reassignment assigns other replicas"},
 	}
 }

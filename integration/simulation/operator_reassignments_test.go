@@ -150,11 +150,24 @@ func (r *reassigner) check(a *actor) {
 		if !slices.ContainsFunc(states, func(s *image.Partition) bool { return isOn(s.Target(), move.target) }) {
 			a.failf("%v was reassigned to %v, which the metadata never had as its target", p.name, move.target)
 		}
-		if !a.excuse("unanswered-reassignment", r.mayBeOn(p, states)) && !a.excuse("rebalanced", a.has("rebalance")) {
+		if !a.excuse("unanswered-reassignment", r.mayBeOn(p, states)) && !a.excuse("rebalanced", a.has("rebalance")) &&
+			!a.excuse("moved-off-failed-disk", a.leftFailedDisks(p.Replicas, move.target)) {
 			a.failf("%v was reassigned to %v, and is on %v", p.name, move.target, p.Replicas)
 		}
 	}
 	a.expectAssignedDirectories()
+}
+
+// leftFailedDisks reports whether replicas lack only those brokers of a target on which a disk has failed, and whether
+// the target has such a broker. It may have got its replica back, in another position.
+func (a *actor) leftFailedDisks(replicas, target []kafka.BrokerID) bool {
+	failed := func(id kafka.BrokerID) bool {
+		return slices.ContainsFunc(a.conditions(), func(c condition) bool {
+			return c.kind == diskFailed && c.node != nil && c.node.brokerID() == id
+		})
+	}
+	return slices.ContainsFunc(target, failed) &&
+		!slices.ContainsFunc(target, func(id kafka.BrokerID) bool { return !slices.Contains(replicas, id) && !failed(id) })
 }
 
 // isOn reports whether replicas are a target. The controller adds replicas to a partition that has too few, and if it
