@@ -146,7 +146,8 @@ func (a *actor) healthIsWell() error {
 		for _, finding := range product.Inspect(n.serving()).Health(context.Background()).Findings {
 			if finding.Severity != view.Notice && !a.excuse("one-rack", finding.Check == "replicas_in_one_rack") &&
 				!a.migration.explains(finding) && !a.excuse("reported-loss", a.reportsPermittedLoss(finding)) &&
-				!a.excuse("disabling-waits", a.explainsDisabling(finding)) {
+				!a.excuse("disabling-waits", a.explainsDisabling(finding)) &&
+				!a.excuse("lost-last-upload", finding.Check == "deleted_topic_on_disk" && a.awaitsOnlyLostLogs()) {
 				return fmt.Errorf("%v finds %s: %s", n, finding.Check, finding.What)
 			}
 		}

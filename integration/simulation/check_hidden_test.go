@@ -153,6 +153,18 @@ func (a *actor) dropWithoutLogin(topic *image.Topic, elapsedMs int64) {
 	}
 }
 
+// awaitsOnlyLostLogs reports whether awaitsLostLog explains each deleted topic whose last upload is pending.
+func (s *simulation) awaitsOnlyLostLogs() (some bool) {
+	for deleted := range s.newestImage().DeletedTopics() {
+		if slices.ContainsFunc(deleted.Uploads, func(u image.LastUpload) bool { return !u.Done }) {
+			if some = s.awaitsLostLog(deleted); !some {
+				return false
+			}
+		}
+	}
+	return some
+}
+
 // awaitsLostLog reports whether a last upload is pending of a partition whose logs a permitted loss has taken.
 func (s *simulation) awaitsLostLog(deleted *image.DeletedTopic) bool {
 	for i, upload := range deleted.Uploads {
