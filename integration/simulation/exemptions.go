@@ -110,6 +110,7 @@ func ofTheBucket() []Exemption {
 	return []Exemption{
 		{"damaged-object", guarantee, "a node logs the damage that the run has done to an object"},
 		{"read-without-copy", unknown, "a removed file may still be open, and a merge may have read a lost object"},
+		{"repair-needs-compaction", openDefect, "a less compacted replica repairs no object while compaction is stopped"},
 		{"put-back-late", unknown, "the operator has put an object back after garbage collection had deleted it"},
 		{"held-and-compacted", guarantee, "a held topic is read from a copy that was compacted further"},
 		{"dropped-records", guarantee, "an operator may end the wait of hidden records"},

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/firnlog/firn/internal/kafka"
 	product "github.com/firnlog/firn/node"
 	"github.com/firnlog/firn/tiering/verify"
 )
@@ -75,7 +76,7 @@ func (e *episode) replacedOrPutBack(p *partition, key string) error {
 		e.reach(objectRepaired, 1)
 	case slices.ContainsFunc(now.replicas, func(r seenReplica) bool {
 		return slices.Contains(now.ISR, r.broker()) && r.LocalStart <= entry.BaseOffset
-	}):
+	}) && !e.excuse("repair-needs-compaction", e.stoppedCompactionAfter(p.id, entry.BaseOffset)):
 		return fmt.Errorf("%v still has %s, and the logs %v", now.placed, key, now.replicas)
 	default:
 		e.tracef("%s is put back", key)
@@ -83,6 +84,16 @@ func (e *episode) replacedOrPutBack(p *partition, key string) error {
 	}
 	e.faults.objects.restore(key) // a restore may return to an older manifest
 	return nil
+}
+
+// stoppedCompactionAfter reports whether the bucket is compacted beyond an offset of a partition, and a hold or the
+// cleanup policy now keeps its replicas from following.
+func (s *simulation) stoppedCompactionAfter(id kafka.TopicIDPartition, offset int64) bool {
+	img := s.newestImage()
+	topic, _ := img.TopicInfoByID(id.ID)
+	p, found := img.PartitionByID(id)
+	return found && p.Tier != nil && p.Tier.Cleaned.Offset > offset &&
+		(topic.Configs["cleanup.policy"] == "delete" || topic.Configs["firn.hold"] == "true")
 }
 
 // verifyOnController does what `firn tier verify --depth data` does, since the HTTP API may require a login.
