@@ -124,8 +124,8 @@ func (t *avroTypes) resolve(node *avro.SchemaNode, namespace string) *avro.Schem
 // toJSON converts an Avro value to JSON, and fails if the JSON exceeds limit bytes while values remain to be converted.
 // Unlike Avro's own JSON encoding, it omits most union tags, and prints decimals, UUIDs and durations in readable form.
 // It builds no tree of the value, so limit also bounds memory and time.
-func (t *avroTypes) toJSON(data []byte, limit int64, typed bool) (Decoded, error) {
-	c := avroConversion{avroTypes: t, rest: data, limit: limit, typed: typed}
+func (t *avroTypes) toJSON(data []byte, limit int64, typed, written bool) (Decoded, error) {
+	c := avroConversion{avroTypes: t, rest: data, limit: limit, typed: typed, written: written}
 	if c.value(t.root, "", 0); c.err == nil && len(c.rest) > 0 {
 		c.err = fmt.Errorf("%d unexpected trailing bytes", len(c.rest))
 	}
@@ -141,6 +141,7 @@ type avroConversion struct {
 	rest, json    []byte
 	limit, sorted int64
 	typed         bool // as in Frame
+	written       bool // as in Frame
 	replaced      bool
 	err           error
 }
@@ -195,6 +196,12 @@ func (c *avroConversion) leaf(node *avro.SchemaNode, value any) {
 			return
 		}
 	}
+	if c.written {
+		if both := appendWrittenTime(c.json, node.LogicalType, value); both != nil {
+			c.json = both
+			return
+		}
+	}
 	c.write(node.Type, value)
 }
 
@@ -236,7 +243,7 @@ func (c *avroConversion) value(node *avro.SchemaNode, namespace string, depth in
 
 func (c *avroConversion) branch(node *avro.SchemaNode, namespace string, depth int) {
 	tag, tagged := c.tags[node]
-	if tagged = tagged && !c.typed; tagged {
+	if tagged = tagged && !c.typed && !c.written; tagged {
 		c.json = append(c.json, '{')
 		c.write("string", tag)
 		c.json = append(c.json, ':')

@@ -65,7 +65,7 @@ func binaryDecoder(parsed *format.Schema, reversible bool) decoder {
 		if types.root.Type == "bytes" { // serializers write top-level bytes without a length
 			data = append(binary.AppendVarint(nil, int64(len(data))), data...)
 		}
-		return types.toJSON(data, frame.jsonLimit(), frame.Typed)
+		return types.toJSON(data, frame.jsonLimit(), frame.Typed, frame.Written)
 	}
 }
 

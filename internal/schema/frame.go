@@ -67,6 +67,9 @@ type Frame struct {
 	// floats have a fraction or an exponent, dates and timestamps are text, unions have no tags, and unset fields are
 	// null.
 	Typed bool
+	// Written makes Registry.Decode return the JSON that internal/term reads: unions have no tags, Protobuf fields that
+	// are not in the message are left out, and an Avro date or timestamp is a list of its number and its time.
+	Written bool
 
 	inHeader bool
 	indexes  []byte // the Protobuf message indexes that follow the id in a record header

@@ -55,6 +55,8 @@ func protobufDecoder(file *protoschema.Schema) decoder {
 			typed.message(message)
 			return Decoded{Kind: Protobuf, JSON: typed.json, Message: string(named.FullName())}, typed.err
 		}
+		write := write
+		write.EmitDefaultValues = !frame.Written
 		loose, err := write.Marshal(message)
 		if err != nil {
 			return Decoded{}, err
