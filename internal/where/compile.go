@@ -4,153 +4,156 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
-	"strconv"
 	"strings"
+	"sync"
 
 	"cel.dev/cel-go/common/ast"
-	"cel.dev/cel-go/common/containers"
-	"cel.dev/cel-go/common/functions"
 	"cel.dev/cel-go/common/operators"
 	"cel.dev/cel-go/common/overloads"
 	"cel.dev/cel-go/common/types"
 	"cel.dev/cel-go/common/types/ref"
-	"cel.dev/cel-go/interpreter"
 	"cel.dev/cel-go/parser"
 )
 
-// compiler rewrites a syntax tree so that each field and each call is a function of its own, bound to one Evaluator.
-// Those functions read only the named fields, check types and count the cost. CEL's interpreter runs the rest.
+// compiler turns a syntax tree into closures that are bound to one Evaluator.
 type compiler struct {
 	*Evaluator
-	text       string
+	expression string
 	source     *ast.SourceInfo
-	factory    ast.ExprFactory
-	dispatcher interpreter.Dispatcher
-	variables  []string // of the enclosing macros
-	nodes      int64    // visited so far
-	bound      int      // functions added to the dispatcher
+	variables  []*variable // of the enclosing macros, the outermost first
+	reach      int         // the outermost thing that the current term reads: 0 for the record, n for the nth variable
+	nodes      int64       // compiled so far, without the parts of constants
 	err        error
 }
 
-func (e *Evaluator) compile(text string) (interpreter.InterpretableV2, error) {
+// code computes a value for the current record. Null stands for unknown, as in SQL. A *types.Err is a fault.
+type code func() ref.Val
+
+// term is a compiled part of an expression.
+type term struct {
+	eval     code
+	constant ref.Val // nil if the value depends on the record or on a variable
+}
+
+// place returns the text of a part of the expression, for an error.
+type place func() string
+
+func (e *Evaluator) compile(text string) (code, error) {
 	tree, err := parse(text)
 	if err != nil {
 		return nil, err
 	}
-	c := &compiler{
-		Evaluator: e, text: text, source: tree.SourceInfo(), factory: ast.NewExprFactory(),
-		dispatcher: interpreter.NewDispatcher(),
+	c := &compiler{Evaluator: e, expression: text, source: tree.SourceInfo()}
+	root := c.term(tree.Expr())
+	if root.constant != nil && root.constant.Type() != types.BoolType {
+		c.reject(tree.Expr(), "the expression is %s, not a condition; check the quotes around it", describe(root.constant))
 	}
-	root := tree.Expr()
-	if c.rewrite(root); root.Kind() == ast.LiteralKind && root.AsLiteral().Type() != types.BoolType {
-		c.reject(root, "the expression is %s, not a condition; check the quotes around it", describe(root.AsLiteral()))
+	if c.fatal != nil && !errors.Is(c.fatal, ErrLimit) { // it is no mistake in the expression
+		return nil, c.fatal
 	}
 	if c.err != nil {
 		return nil, c.err
 	}
-	add, err := standardFunction(operators.Add, 2)
-	if err == nil {
-		err = c.dispatcher.Add(&functions.Overload{Operator: operators.Add, Binary: functions.BinaryOp(add)})
-	}
-	registry, registryErr := types.NewRegistry()
-	if err = cmp.Or(err, registryErr); err != nil {
-		return nil, err
-	}
-	attributes := interpreter.NewAttributeFactory(containers.DefaultContainer, registry, registry)
-	return interpreter.NewInterpreter(c.dispatcher, containers.DefaultContainer, registry, registry, attributes).
-		NewInterpretable(tree)
+	e.constantBytes = e.bytes
+	return root.eval, nil
 }
 
-func (c *compiler) reject(at ast.Expr, format string, args ...any) {
+// reject notes the first mistake. The code that it returns never runs.
+func (c *compiler) reject(at ast.Expr, format string, args ...any) code {
 	if c.err == nil {
-		c.err = errorAt(c.text, c.source.GetStartLocation(at.ID()), fmt.Sprintf(format, args...))
+		c.err = errorAt(c.expression, c.source.GetStartLocation(at.ID()), fmt.Sprintf(format, args...))
 	}
+	return nil
 }
 
-// textOf returns the source of an expression that has not been rewritten yet.
 func (c *compiler) textOf(expr ast.Expr) string {
 	text, err := parser.Unparse(expr, c.source, parser.WrapOnOperators())
 	if err != nil {
-		return c.text // the inner parts of a macro have no source
+		return c.expression
 	}
 	return text
 }
 
-// bind replaces expr with a call of a function.
-func (c *compiler) bind(expr ast.Expr, function functions.Overload, args ...ast.Expr) {
-	c.bound++
-	function.Operator = "@" + strconv.Itoa(c.bound)
-	c.err = cmp.Or(c.err, c.dispatcher.Add(&function))
-	expr.SetKindCase(c.factory.NewCall(expr.ID(), function.Operator, args...))
+func (c *compiler) placeOf(expr ast.Expr) place {
+	const longest = 200 // a list of constants would bury the message
+	return sync.OnceValue(func() string {
+		text := c.textOf(expr)
+		if len(text) > longest {
+			return strings.ToValidUTF8(text[:longest], "") + "…"
+		}
+		return text
+	})
 }
 
-func (c *compiler) rewrite(expr ast.Expr) {
-	c.nodes++
-	if steps, isPath := c.pathOf(expr); isPath {
-		c.rewritePath(expr, steps)
-		return
+// term compiles an expression. If it reads nothing from outside itself, it is computed now, so that no record pays for
+// it and an error in it shows before any record is read.
+func (c *compiler) term(expr ast.Expr) term {
+	reach, nodes := c.reach, c.nodes
+	c.reach = math.MaxInt
+	eval := c.code(expr)
+	varies := c.reach <= len(c.variables)
+	c.reach, c.nodes = min(reach, c.reach), c.nodes+1
+	if varies || c.err != nil {
+		return term{eval: eval}
+	}
+	value := eval()
+	if err, _ := value.(error); cmp.Or(c.fatal, err) != nil {
+		return term{eval: c.reject(expr, "%v", cmp.Or(c.fatal, err))}
+	}
+	c.nodes = nodes + 1
+	c.noteTime(value)
+	return constant(value)
+}
+
+func constant(value ref.Val) term { return term{func() ref.Val { return value }, value} }
+
+func (c *compiler) terms(all []ast.Expr) []term {
+	terms := make([]term, len(all))
+	for i, expr := range all {
+		terms[i] = c.term(expr)
+	}
+	return terms
+}
+
+func (c *compiler) code(expr ast.Expr) code {
+	if steps, isPath := pathOf(expr); isPath && c.levelOf(steps[0].name) == 0 {
+		return c.path(expr, steps)
 	}
 	switch expr.Kind() {
-	case ast.CallKind:
-		c.rewriteCall(expr)
+	case ast.LiteralKind:
+		return expr.AsLiteral
+	case ast.IdentKind:
+		level := c.levelOf(expr.AsIdent())
+		c.reach = min(c.reach, level)
+		return c.variables[level-1].get
 	case ast.SelectKind:
-		name := c.factory.NewLiteral(expr.ID(), types.String(expr.AsSelect().FieldName()))
-		c.rewriteIndex(expr, expr.AsSelect().Operand(), name)
-	case ast.ComprehensionKind:
-		c.rewriteLoop(expr)
+		return c.item(expr, c.term(expr.AsSelect().Operand()), constant(types.String(expr.AsSelect().FieldName())))
+	case ast.CallKind:
+		return c.call(expr)
 	case ast.ListKind:
-		items := expr.AsList().Elements()
-		// An empty list stays, because the interpreter recognizes it as the start of map() and filter().
-		if values, constant := c.rewriteAll(items); constant && len(items) > 0 {
-			expr.SetKindCase(c.factory.NewLiteral(expr.ID(), types.NewRefValList(types.DefaultTypeAdapter, values)))
-		}
+		return c.list(c.terms(expr.AsList().Elements()))
 	case ast.MapKind:
-		for _, entry := range expr.AsMap().Entries() {
-			c.rewriteName(entry.AsMapEntry().Key())
-			c.rewrite(entry.AsMapEntry().Value())
-		}
-	case ast.StructKind:
-		c.reject(expr, "messages cannot be constructed: compare their fields")
+		return c.object(expr)
 	default:
+		return c.reject(expr, "messages cannot be constructed: compare their fields")
 	}
 }
 
-// rewriteName makes a name in an object literal pay for its hash.
-func (c *compiler) rewriteName(expr ast.Expr) {
-	c.rewrite(expr)
-	c.bind(expr, functions.Overload{Unary: func(name ref.Val) ref.Val {
-		if !c.spend(length(name)/bytesPerStep, 0) {
-			return c.missing
-		}
-		return name
-	}}, c.factory.CopyExpr(expr))
-}
-
-// rewriteAll rewrites expressions, and returns their values if they are all constant.
-func (c *compiler) rewriteAll(all []ast.Expr) (values []ref.Val, constant bool) {
-	for _, expr := range all {
-		if c.rewrite(expr); expr.Kind() == ast.LiteralKind {
-			values = append(values, expr.AsLiteral())
-		}
-	}
-	return values, len(values) == len(all)
-}
-
-// pathOf returns the steps of an expression such as a.b[0]["c"], unless it starts at a macro's variable.
-func (c *compiler) pathOf(expr ast.Expr) (steps []step, isPath bool) {
+// pathOf returns the steps of an expression such as a.b[0]["c"].
+func pathOf(expr ast.Expr) (steps []step, isPath bool) {
 	switch expr.Kind() {
 	case ast.IdentKind:
-		name := strings.TrimPrefix(expr.AsIdent(), ".")
-		return []step{{name: name}}, !slices.Contains(c.variables, name)
+		return []step{{name: expr.AsIdent()}}, true
 	case ast.SelectKind:
-		steps, isPath = c.pathOf(expr.AsSelect().Operand())
+		steps, isPath = pathOf(expr.AsSelect().Operand())
 		return append(steps, step{name: expr.AsSelect().FieldName()}), isPath
 	case ast.CallKind:
 		if expr.AsCall().FunctionName() != operators.Index {
 			return nil, false
 		}
-		steps, isPath = c.pathOf(expr.AsCall().Args()[0])
+		steps, isPath = pathOf(expr.AsCall().Args()[0])
 		switch key := expr.AsCall().Args()[1].AsLiteral().(type) {
 		case types.String:
 			return append(steps, step{name: string(key)}), isPath
@@ -162,139 +165,194 @@ func (c *compiler) pathOf(expr ast.Expr) (steps []step, isPath bool) {
 	return nil, false
 }
 
-func (c *compiler) rewritePath(expr ast.Expr, steps []step) {
-	word := steps[0].name
+func (c *compiler) path(expr ast.Expr, steps []step) code {
+	word := strings.TrimPrefix(steps[0].name, ".")
 	if len(steps) == 1 && slices.Contains([]string{"True", "TRUE", "False", "FALSE", "NULL"}, word) {
-		c.reject(expr, "write %s in lower case", strings.ToLower(word))
+		return c.reject(expr, "write %s in lower case", strings.ToLower(word))
 	}
+	c.reach, c.nodes, steps[0].name = 0, c.nodes+int64(len(steps)/4), word
 	read, err := c.reader(c.textOf(expr), steps)
 	if err != nil {
-		c.reject(expr, "%v", err)
+		return c.reject(expr, "%v", err)
 	}
-	c.bind(expr, functions.Overload{Function: func(...ref.Val) ref.Val { return read.value() }})
+	return read.value
 }
 
-// rewriteIndex handles a field of something other than the record, such as a macro's variable, or with a computed name.
-func (c *compiler) rewriteIndex(expr, operand, key ast.Expr) {
-	use := &usage{text: c.textOf(expr)}
-	if c.rewriteAll([]ast.Expr{operand, key}); key.Kind() == ast.LiteralKind {
+// item compiles a field or an item of something other than the record, or one with a computed name.
+func (c *compiler) item(expr ast.Expr, from, key term) code {
+	use, at := &usage{}, c.placeOf(expr)
+	if key.constant != nil && from.constant == nil {
+		use.text = at()
 		c.usages = append(c.usages, use)
 	}
-	c.bind(expr, functions.Overload{Binary: func(from, key ref.Val) ref.Val { return c.index(use, from, key) }},
-		operand, key)
-}
-
-// rewriteLoop makes each iteration of a macro pay for the nodes of its body.
-func (c *compiler) rewriteLoop(expr ast.Expr) {
-	loop, text := expr.AsComprehension(), c.textOf(expr)
-	items := c.factory.NewUnspecifiedExpr(loop.IterRange().ID())
-	c.rewrite(loop.IterRange())
-	c.bind(items, functions.Overload{Unary: func(items ref.Val) ref.Val {
-		if kind := items.Type(); kind == types.ListType || kind == types.MapType {
-			return items
+	return func() ref.Val {
+		from, key := from.eval(), key.eval()
+		if result := undefined(from, key); result != nil {
+			return result
 		}
-		return c.mistyped(text, items)
-	}}, loop.IterRange())
-
-	outer, before := c.variables, c.nodes
-	c.variables = append(slices.Clip(outer), loop.IterVar(), loop.AccuVar())
-	c.rewrite(loop.LoopStep())
-	c.variables = outer
-	steps, bytes := c.nodes-before, int64(0)
-	if loop.AccuInit().Kind() == ast.ListKind { // the result keeps what the body has built
-		bytes = steps * valueBytes
+		return c.index(at, use, from, key)
 	}
-	// The condition is true, or @not_strictly_false(X).
-	condition, goOn := c.factory.NewUnspecifiedExpr(loop.LoopCondition().ID()), loop.LoopCondition()
-	if goOn.Kind() == ast.CallKind {
-		goOn = goOn.AsCall().Args()[0]
-		c.variables = []string{loop.AccuVar()}
-		c.rewrite(goOn)
-		c.variables = outer
-	}
-	c.bind(condition, functions.Overload{NonStrict: true, Unary: func(goOn ref.Val) ref.Val {
-		return types.Bool(c.spend(steps, bytes) && goOn != types.False)
-	}}, goOn)
-	c.variables = []string{loop.AccuVar()}
-	c.rewrite(loop.Result())
-	c.variables = outer
-	expr.SetKindCase(c.factory.NewComprehension(expr.ID(), items, loop.IterVar(), loop.AccuVar(), loop.AccuInit(),
-		condition, loop.LoopStep(), loop.Result()))
 }
 
-func (c *compiler) rewriteCall(expr ast.Expr) {
-	call := expr.AsCall()
-	name, args, text := call.FunctionName(), call.Args(), c.textOf(expr)
-	if call.IsMemberFunction() {
-		args = slices.Concat([]ast.Expr{call.Target()}, args)
+// undefined returns the result of an operation of which an operand is a fault or null, and otherwise nil.
+func undefined(a, b ref.Val) ref.Val {
+	switch {
+	case types.IsError(a):
+		return a
+	case types.IsError(b):
+		return b
+	case isNull(a) || isNull(b):
+		return types.NullValue
+	}
+	return nil
+}
+
+func isNull(value ref.Val) bool {
+	_, null := value.(types.Null)
+	return null
+}
+
+func (c *compiler) list(terms []term) code {
+	return func() ref.Val {
+		if !c.spend(buildSteps, valueBytes+int64(len(terms))*itemBytes) {
+			return types.NullValue
+		}
+		items := make([]ref.Val, len(terms))
+		for i, item := range terms {
+			if items[i] = item.eval(); types.IsError(items[i]) {
+				return items[i]
+			}
+		}
+		return newList(items)
+	}
+}
+
+func (c *compiler) object(expr ast.Expr) code {
+	var entries [][2]term
+	for _, entry := range expr.AsMap().Entries() {
+		entries = append(entries, [2]term{c.term(entry.AsMapEntry().Key()), c.term(entry.AsMapEntry().Value())})
+	}
+	at := c.placeOf(expr)
+	return func() ref.Val {
+		fields := map[ref.Val]ref.Val{}
+		c.spend(buildSteps, objectBytes)
+		for _, entry := range entries {
+			name, value := entry[0].eval(), entry[1].eval()
+			switch {
+			case types.IsError(name), types.IsError(value), isNull(name):
+				return undefined(name, value)
+			case !isName(name):
+				return c.mistyped(at, name, nil)
+			case !c.spend(1+length(name)/bytesPerStep, valueBytes):
+				return types.NullValue
+			}
+			fields[name] = value
+		}
+		return types.NewRefValMap(types.DefaultTypeAdapter, fields)
+	}
+}
+
+func (c *compiler) call(expr ast.Expr) code {
+	name, args := expr.AsCall().FunctionName(), expr.AsCall().Args()
+	if expr.AsCall().IsMemberFunction() {
+		if isMacro(name) {
+			return c.macro(expr)
+		}
+		args = slices.Concat([]ast.Expr{expr.AsCall().Target()}, args)
 	}
 	switch name {
-	case operators.LogicalAnd, operators.LogicalOr, operators.Conditional:
-		c.rewriteAll(args)
-		return
-	case operators.Add:
-		// The interpreter appends in place only if the step of map() and filter() keeps this form. The loop pays for it.
-		if strings.HasPrefix(args[0].AsIdent(), "@") && args[1].Kind() == ast.ListKind {
-			c.rewriteAll(args[1].AsList().Elements())
-			c.nodes += 2
-			return
-		}
+	case operators.LogicalAnd, operators.LogicalOr:
+		return c.logical(name == operators.LogicalOr, c.terms(args))
+	case operators.Conditional:
+		return c.conditional(c.term(args[0]), c.term(args[1]), c.term(args[2]))
 	case operators.Index:
-		c.rewriteIndex(expr, args[0], args[1])
-		return
+		return c.item(expr, c.term(args[0]), c.term(args[1]))
+	case operators.In:
+		return c.membership(c.placeOf(expr), c.term(args[0]), c.term(args[1]))
 	case operators.Has:
 		if len(args) != 1 {
-			c.reject(expr, "use has(FIELD)")
-			return
+			return c.reject(expr, "use has(FIELD)")
 		}
-		c.rewriteNullTest(expr, args[0], false)
-		return
+		return nullTest(c.term(args[0]), false)
 	case operators.Equals, operators.NotEquals:
 		for i, arg := range args {
-			if arg.Kind() == ast.LiteralKind && arg.AsLiteral() == types.NullValue {
-				c.rewriteNullTest(expr, args[1-i], name == operators.Equals)
-				return
+			if isNull(arg.AsLiteral()) {
+				return nullTest(c.term(args[1-i]), name == operators.Equals)
 			}
-			c.nameType(arg, args[1-i])
+			nameType(arg, args[1-i])
 		}
 	}
-	values, constant := c.rewriteAll(args)
-	function, err := c.function(name, args)
+	operands := c.terms(args)
+	function, err := c.function(name, operands)
 	if err != nil {
-		c.reject(expr, "%v", err)
-		return
+		return c.reject(expr, "%v", err)
 	}
-	if constant && c.err == nil {
-		c.fold(expr, c.call(text, function, values[0], slices.Concat(values[1:], []ref.Val{nil})[0]))
-		return
+	at, first, second := c.placeOf(expr), operands[0].eval, constant(nil).eval
+	if len(operands) > 1 {
+		second = operands[1].eval
 	}
-	c.bind(expr, functions.Overload{
-		Unary:  func(a ref.Val) ref.Val { return c.call(text, function, a, nil) },
-		Binary: func(a, b ref.Val) ref.Val { return c.call(text, function, a, b) },
-	}, args...)
+	return func() ref.Val { return c.apply(at, function, first(), second()) }
 }
 
-// fold replaces expr with its constant value, so that an error in it shows before any record is read.
-func (c *compiler) fold(expr ast.Expr, value ref.Val) {
-	if err := cmp.Or(c.fatal, c.fault); err != nil {
-		c.reject(expr, "%v", err)
+// logical compiles || if decisive is true, and && if it is false.
+func (c *compiler) logical(decisive types.Bool, operands []term) code {
+	return func() ref.Val {
+		var result ref.Val = !decisive
+		for _, operand := range operands {
+			if result = c.combine(decisive, result, operand.eval()); result == decisive {
+				break
+			}
+		}
+		return result
 	}
-	expr.SetKindCase(c.factory.NewLiteral(expr.ID(), value))
 }
 
-// rewriteNullTest makes expr true if its operand is missing or null, or the opposite.
-func (c *compiler) rewriteNullTest(expr, operand ast.Expr, ifNull bool) {
-	c.rewrite(operand)
-	c.bind(expr, functions.Overload{NonStrict: true, Unary: func(value ref.Val) ref.Val {
-		if err, failed := value.(*types.Err); failed && !errors.Is(err, errMissing) {
+// combine adds an operand to the undecided result of && or ||. The decisive value wins over a fault, a fault over null,
+// and null over the other boolean.
+func (e *Evaluator) combine(decisive types.Bool, result, operand ref.Val) ref.Val {
+	if operand = e.truth(operand); operand != decisive && (operand == !decisive || types.IsError(result)) {
+		return result
+	}
+	return operand
+}
+
+var errNoCondition = errors.New("an operand of &&, || or ?:, or the condition of a macro, is not true or false")
+
+// truth returns a boolean, null or a fault.
+func (e *Evaluator) truth(value ref.Val) ref.Val {
+	switch value.(type) {
+	case types.Bool, types.Null, *types.Err:
+		return value
+	}
+	return e.fail(errNoCondition)
+}
+
+// conditional takes the second branch if the condition is null, like SQL's CASE.
+func (c *compiler) conditional(condition, then, otherwise term) code {
+	return func() ref.Val {
+		switch holds := c.truth(condition.eval()); {
+		case types.IsError(holds):
+			return holds
+		case holds == types.True:
+			return then.eval()
+		}
+		return otherwise.eval()
+	}
+}
+
+// nullTest is true if its operand is missing or null, or the opposite.
+func nullTest(operand term, ifNull bool) code {
+	return func() ref.Val {
+		value := operand.eval()
+		if types.IsError(value) {
 			return value
 		}
-		return types.Bool((types.IsError(value) || value == types.NullValue) == ifNull)
-	}}, operand)
+		return types.Bool(isNull(value) == ifNull)
+	}
 }
 
 // nameType makes an identifier the name of a type if it is compared with type(…). Elsewhere it is a field.
-func (c *compiler) nameType(expr, other ast.Expr) {
+func nameType(expr, other ast.Expr) {
 	if other.Kind() != ast.CallKind || other.AsCall().FunctionName() != overloads.TypeConvertType {
 		return
 	}
@@ -303,7 +361,7 @@ func (c *compiler) nameType(expr, other ast.Expr) {
 		types.UintType,
 	} {
 		if expr.AsIdent() == kind.TypeName() {
-			expr.SetKindCase(c.factory.NewLiteral(expr.ID(), kind))
+			expr.SetKindCase(ast.NewExprFactory().NewLiteral(expr.ID(), kind))
 		}
 	}
 }

@@ -21,12 +21,25 @@ const (
 	pauseSteps = 20_000
 )
 
-// The prices of operations.
+// maxParsedBytes limits the text that is converted to a number, a time or a time zone. The parsers quote it in errors.
+const maxParsedBytes = 1024
+
+// The prices of operations. One rule keeps an expression within the limits: an operation pays before it works. The size
+// of a list or object says nothing about the work to visit it, because its items may be shared, as in
+// [1].map(x, [x, x]).map(x, [x, x]). So only this package visits them, item by item. CEL's functions, which do not pay,
+// get only scalars, and errors hold no values.
 const (
 	bytesPerStep        = 32   // of text that is scanned or copied
 	patternStepsPerStep = 4    // of a regular expression: its size times the bytes of the text
 	zoneSteps           = 1000 // loading a time zone reads a file
-	valueBytes          = 64   // the memory of an item in a list or object, without its text
+	patternParseSteps   = 40   // for a unit of pattern.ParseCost: a pattern is parsed three times
+	buildSteps          = 4    // allocating a value, or parsing a short text
+	faultSteps          = 20   // creating an error
+	slowParseSteps      = 400  // a time in an unusual layout, or a double with many digits
+	valueBytes          = 64   // the memory of a value that is read, without its text
+	itemBytes           = 48   // of an item in a list that is built, with room to grow
+	objectBytes         = 400  // of the smallest object
+	patternPartBytes    = 256  // of an instruction of a regular expression, and its share of a matcher
 )
 
 // ErrLimit means that an expression needs too much time or memory for a record.
@@ -42,9 +55,10 @@ type Limits struct {
 
 // meter counts the cost of one record.
 type meter struct {
-	steps, bytes int64
-	unpaused     int64 // steps since the last pause, across records
-	kept         int64 // the memory beyond memory.Free that has been charged
+	steps, bytes  int64
+	constantBytes int64 // the memory of the compiled expression, which counts for each record
+	unpaused      int64 // steps since the last pause, across records
+	kept          int64 // the memory beyond memory.Free that has been charged
 }
 
 // spend adds to the record's cost, and reports whether the evaluation may go on. If not, e.fatal says why.

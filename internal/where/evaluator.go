@@ -8,7 +8,6 @@ import (
 
 	"cel.dev/cel-go/common/types"
 	"cel.dev/cel-go/common/types/ref"
-	"cel.dev/cel-go/interpreter"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/firnlog/firn/internal/schema"
@@ -24,17 +23,15 @@ type Options struct {
 	Limits *Limits
 }
 
-// errMissing is the value of a field that is absent or null. CEL's && and || treat it as SQL treats NULL.
-var errMissing = errors.New("a field is missing")
-
 // Evaluator applies one expression and one list of fields to records. It is not safe for concurrent use.
 type Evaluator struct {
 	options Options
 	strict  bool
-	program interpreter.InterpretableV2 // nil without an expression
+	program code                     // nil without an expression
+	times   map[types.String]ref.Val // what asTime returns for the constants of the expression
 	fields  []field
 	usages  []*usage
-	missing ref.Val // errMissing
+	missing ref.Val // the value of a field that is absent or null
 	counts  Counts
 	matched bool     // some record has
 	first   [2]error // the first type error, and the first undecodable record
@@ -49,7 +46,7 @@ type Evaluator struct {
 
 // New returns an Evaluator that matches all records, and has no fields.
 func New(options Options) *Evaluator {
-	e := &Evaluator{options: options, missing: types.WrapErr(errMissing)}
+	e := &Evaluator{options: options, missing: types.NullValue, times: map[types.String]ref.Val{}}
 	e.key.init("key", schema.KeyHeader)
 	e.value.init("value", schema.ValueHeader)
 	return e
@@ -85,7 +82,7 @@ func (e *RecordError) Error() string {
 
 func (e *Evaluator) begin(record *kgo.Record) {
 	e.number++
-	e.record, e.fault, e.fatal, e.steps, e.bytes = record, nil, nil, 0, 0
+	e.record, e.fault, e.fatal, e.steps, e.bytes = record, nil, nil, 0, e.constantBytes
 }
 
 // Match reports whether the expression is true for a record. A nil Evaluator matches all records, and an expression
@@ -109,28 +106,22 @@ func (e *Evaluator) Match(record *kgo.Record) (bool, error) {
 	case types.Bool:
 		e.matched = e.matched || bool(result)
 		return bool(result), nil
+	case types.Null:
+		e.counts.Missing++
+		return false, nil
 	case *types.Err:
-		if e.fault == nil && errors.Is(result, errMissing) {
-			e.counts.Missing++
-			return false, nil
-		}
-		e.fail(errors.New("an operand of &&, || or ?: is not true or false"))
+		e.fault = result.Unwrap()
 	default:
-		e.fail(fmt.Errorf("the expression is %s, not true or false", describe(result)))
+		e.fault = fmt.Errorf("the expression is %s, not true or false", describe(result))
 	}
 	return false, e.countFault()
 }
 
-func (e *Evaluator) evaluate() (result ref.Val) {
+func (e *Evaluator) evaluate() ref.Val {
 	if e.program == nil {
 		return types.True
 	}
-	defer func() {
-		if recover() != nil { // CEL's interpreter leaves this to its caller, as for bytes as the key of an object
-			result = e.fail(errors.New("the expression uses a value in a way that CEL does not support"))
-		}
-	}()
-	return e.program.Eval(interpreter.EmptyActivation())
+	return e.program()
 }
 
 func (e *Evaluator) stopped() error {

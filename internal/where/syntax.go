@@ -14,20 +14,17 @@ import (
 	"cel.dev/cel-go/parser"
 )
 
-// maxNesting limits the depth of an expression, and thus the stack of the parser and the interpreter.
+// maxNesting limits the depth of an expression, and thus the stack of the parser and the evaluation.
 const maxNesting = 250
 
-// parse returns the syntax tree of an expression.
-func parse(text string) (*ast.AST, error) {
+// parse returns the syntax tree of an expression. A macro that is not among macros stays a call.
+func parse(text string, macros ...parser.Macro) (*ast.AST, error) {
 	if strings.TrimSpace(text) == "" {
 		return nil, errors.New(`the expression is empty: write a condition, such as status == "failed"`)
 	}
-	// The macro has() accepts only a.b. As a function, it also accepts a bare name and a["b"].
-	macros := slices.DeleteFunc(slices.Clone(parser.AllMacros), func(m parser.Macro) bool {
-		return m.Function() == operators.Has
-	})
 	p, err := parser.NewParser(parser.Macros(macros...), parser.EnablePrattParser(true), parser.PopulateMacroCalls(true),
-		parser.EnableIdentEscapeSyntax(true), parser.EnableHiddenAccumulatorName(true), parser.MaxRecursionDepth(maxNesting))
+		parser.EnableIdentEscapeSyntax(true), parser.EnableHiddenAccumulatorName(true), parser.MaxRecursionDepth(maxNesting),
+		parser.ExpressionSizeCodePointLimit(-1))
 	if err != nil {
 		return nil, err
 	}
@@ -66,7 +63,11 @@ func (e *SyntaxError) Error() string { return e.message }
 
 // Canonical returns the same text for expressions that differ only in spaces, quotes and needless parentheses.
 func Canonical(text string) string {
-	if tree, err := parse(text); err == nil {
+	// Macros are printed with fewer parentheses than calls. The macro has() would accept only a.b.
+	macros := slices.DeleteFunc(slices.Clone(parser.AllMacros), func(m parser.Macro) bool {
+		return m.Function() == operators.Has
+	})
+	if tree, err := parse(text, macros...); err == nil {
 		if canonical, err := parser.Unparse(tree.Expr(), tree.SourceInfo(), parser.WrapOnOperators()); err == nil {
 			return canonical
 		}

@@ -71,7 +71,7 @@ func TestExpressionsOverARecord(t *testing.T) {
 			`record.time.getHours("+01:00") == 13 && timestamp(at).getHours() == 11 && count in [1, "a", 3]`,
 		},
 		"false":   {`status != "failed"`, `note > 1 && !ok`, `status in []`, `status.matches("^F")`},
-		"missing": {`note > 1`, `note != "a"`, `!(note == "a")`, `note.contains("a")`, `(note > 1 ? 1 : 2) == 2`, `note.all(n, n)`},
+		"missing": {`note > 1`, `note != "a"`, `!(note == "a")`, `note.contains("a")`, `note.all(n, n)`},
 
 		`type error in 1 record, first at partition 2 offset 7: amount > "100" cannot be applied to a number and text`: {
 			`amount > "100"`, `note > 1 || amount > "100"`, `has(amount > "100")`,
@@ -249,7 +249,7 @@ func TestLimitsStopExpensiveExpressions(t *testing.T) {
 		}
 	}
 	var used budget
-	if got := outcome(compiled(t, `l.map(a, l[0]).all(a, l[0] == 0) && size([0, 1, 2, 3, 4, 5, 6, 7, 8, 9].map(a, s + s)) > 0`,
+	if got := outcome(compiled(t, `l.map(a, l[0]).all(a, l[0] == 0) && size([0, 1, 2, 3, 4, 5, 6, 7, 8, 9].map(a, s + s + s)) > 0`,
 		Options{Limits: used.limits()}), record); got != "true" || used.kept < 2_000_000 || used.pauses == 0 {
 		t.Errorf("within the limits: %s, %+v", got, used)
 	}

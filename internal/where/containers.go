@@ -1,0 +1,252 @@
+package where
+
+import (
+	"iter"
+	"math"
+	"slices"
+
+	"cel.dev/cel-go/common/types"
+	"cel.dev/cel-go/common/types/ref"
+	"cel.dev/cel-go/common/types/traits"
+)
+
+// container is a list or an object.
+type container interface {
+	ref.Val
+	traits.Indexer
+	traits.Iterable
+	traits.Sizer
+}
+
+func isContainer(value ref.Val) bool {
+	_, is := value.(container)
+	return is
+}
+
+func newList(items []ref.Val) ref.Val { return types.NewRefValList(types.DefaultTypeAdapter, items) }
+
+func sizeOf(all container) int64 {
+	size, _ := all.Size().(types.Int)
+	return int64(size)
+}
+
+// each visits the items of a list or the names of an object, and pays steps for each. It ends early at a limit.
+func (e *Evaluator) each(all container, steps int64) iter.Seq[ref.Val] {
+	return func(yield func(ref.Val) bool) {
+		if all.Type() == types.MapType && !e.spend(buildSteps+sizeOf(all), 0) { // an iterator may copy the names
+			return
+		}
+		for items := all.Iterator(); items.HasNext() == types.True && e.spend(steps, 0); {
+			if !yield(items.Next()) {
+				return
+			}
+		}
+	}
+}
+
+// join returns the items of two lists.
+func (e *Evaluator) join(a, b container) ref.Val {
+	size := sizeOf(a) + sizeOf(b)
+	if !e.spend(buildSteps, valueBytes+size*itemBytes) {
+		return types.NullValue
+	}
+	return newList(slices.AppendSeq(slices.AppendSeq(make([]ref.Val, 0, size), e.each(a, 1)), e.each(b, 1)))
+}
+
+// equal is CEL's ==, except that it returns nil for operands of different types.
+func (e *Evaluator) equal(a, b ref.Val) ref.Val {
+	if a, b = e.forComparison(a, b); a.Type() != b.Type() && (!isNumber(a) || !isNumber(b)) {
+		return nil
+	}
+	return types.Bool(e.same(a, b))
+}
+
+// same compares values of any types. Inside a list or an object, null equals null, as in the arrays of SQL.
+func (e *Evaluator) same(a, b ref.Val) bool {
+	if !e.spend(1+length(a)/bytesPerStep, 0) {
+		return false
+	}
+	first, isFirst := a.(container)
+	second, isSecond := b.(container)
+	if !isFirst || !isSecond {
+		return isFirst == isSecond && types.Equal(a, b) == types.True
+	}
+	if a.Type() != b.Type() || sizeOf(first) != sizeOf(second) {
+		return false
+	}
+	var index types.Int
+	for key := range e.each(first, buildSteps) {
+		if a.Type() == types.ListType {
+			key = index
+		}
+		index++
+		if other := e.lookUp(second, key); other == nil || !e.same(e.lookUp(first, key), other) {
+			return false
+		}
+	}
+	return true
+}
+
+// isName reports whether a value can name a field of an object.
+func isName(value ref.Val) bool {
+	return isNumber(value) || value.Type() == types.StringType || value.Type() == types.BoolType
+}
+
+// lookUp returns an item of a list or a field of an object, or nil.
+func (e *Evaluator) lookUp(all container, key ref.Val) (found ref.Val) {
+	if !e.spend(1+length(key)/bytesPerStep, 0) {
+		return nil
+	}
+	if object, isObject := all.(traits.Mapper); isObject {
+		found, _ = object.Find(key)
+	} else {
+		found = all.Get(key)
+	}
+	if types.IsError(found) {
+		e.spend(faultSteps, 0)
+		return nil
+	}
+	return found
+}
+
+// index is FROM[KEY] and FROM.KEY.
+func (e *Evaluator) index(at place, use *usage, from, key ref.Val) ref.Val {
+	all, isContainer := from.(container)
+	if use.tried = true; !isContainer || from.Type() == types.ListType && !isNumber(key) {
+		return e.mistyped(at, from, nil)
+	}
+	if !isName(key) {
+		return e.mistyped(at, from, key)
+	}
+	found := e.lookUp(all, key)
+	if found == nil {
+		return types.NullValue
+	}
+	use.seen = true
+	return found
+}
+
+// membership compiles VALUE in AMONG.
+func (c *compiler) membership(at place, value, among term) code {
+	search := c.in
+	if all, isContainer := among.constant.(container); isContainer && value.constant == nil {
+		search = c.hashed(all)
+	}
+	return func() ref.Val {
+		value, among := value.eval(), among.eval()
+		if all, isContainer := among.(container); isContainer && !types.IsError(value) {
+			if found := search(value, all); found != nil {
+				return found
+			}
+		} else if result := undefined(value, among); result != nil {
+			return result
+		}
+		return c.mistyped(at, value, among)
+	}
+}
+
+// in is SQL's IN over the items of a list or the names of an object: without a match, a null on either side makes it
+// null. It returns nil if there are items other than null, and the value can be compared with none of them.
+func (e *Evaluator) in(value ref.Val, all container) ref.Val {
+	if isNull(value) && sizeOf(all) > 0 {
+		return value
+	}
+	var result ref.Val = types.False
+	var fits, misfits bool
+	for item := range e.each(all, 1) {
+		if isNull(item) {
+			result = item
+			continue
+		}
+		switch e.equal(value, item) {
+		case types.True:
+			return types.True
+		case types.False:
+			fits = true
+		default:
+			misfits = true
+		}
+	}
+	if misfits && !fits {
+		return nil
+	}
+	return result
+}
+
+// hashed returns a replacement of Evaluator.in for a constant, whose time does not depend on the number of items.
+func (e *Evaluator) hashed(all container) func(ref.Val, container) ref.Val {
+	keys := map[any]bool{}
+	for item := range e.each(all, buildSteps) {
+		key := e.keyOf(e.asTime(item), true)
+		if key == nil || !e.spend(0, valueBytes) {
+			return e.in
+		}
+		keys[key] = true
+	}
+	// The result for a value that is not among the items depends only on its type, and on whether it is a time.
+	type miss struct {
+		stored, compared ref.Type
+		result           ref.Val
+	}
+	var misses []miss
+	return func(value ref.Val, all container) ref.Val {
+		compared := e.asTime(value)
+		key := e.keyOf(compared, true)
+		switch {
+		case key == nil, isNull(value):
+			return e.in(value, all)
+		case keys[key]:
+			return types.True
+		}
+		for _, known := range misses {
+			if known.stored == value.Type() && known.compared == compared.Type() {
+				return known.result
+			}
+		}
+		result := e.in(value, all)
+		if e.fatal == nil {
+			misses = append(misses, miss{value.Type(), compared.Type(), result})
+		}
+		return result
+	}
+}
+
+// keyOf returns a key that two values share exactly if they are the same, or nil if the value has none. Of containers,
+// only a short outermost list has one, as in [from, to] in [["JFK", "LAX"]].
+func (e *Evaluator) keyOf(value ref.Val, outermost bool) any {
+	const exactDoubles, longestList = 1 << 53, 16
+	e.spend(1+length(value)/bytesPerStep, 0)
+	switch v := value.(type) {
+	case types.String, types.Int, types.Bool, types.Null, types.Duration:
+		return value
+	case types.Timestamp:
+		return [2]int64{v.Unix(), int64(v.Nanosecond())}
+	case types.Uint:
+		if v <= math.MaxInt64 {
+			return types.Int(v)
+		}
+		return value
+	case types.Double:
+		if math.Abs(float64(v)) >= exactDoubles { // it equals several integers
+			return nil
+		}
+		if whole := types.Int(v); types.Double(whole) == v {
+			return whole
+		}
+		return value
+	case container:
+		if !outermost || v.Type() != types.ListType || sizeOf(v) > longestList {
+			return nil
+		}
+		var key any = struct{}{}
+		for item := range e.each(v, buildSteps) {
+			next := e.keyOf(item, false)
+			if next == nil {
+				return nil
+			}
+			key = [2]any{key, next}
+		}
+		return key
+	}
+	return nil
+}

@@ -1,0 +1,99 @@
+package where
+
+import (
+	"strings"
+	"time"
+
+	"cel.dev/cel-go/common/types"
+	"cel.dev/cel-go/common/types/ref"
+
+	"github.com/firnlog/firn/internal/records"
+)
+
+// asTimes converts text to a time if the other operand is one, because JSON has no type for times.
+func (e *Evaluator) asTimes(a, b ref.Val) (_, _ ref.Val) {
+	_, first := a.(types.Timestamp)
+	if _, second := b.(types.Timestamp); first || second {
+		return e.asTime(a), e.asTime(b)
+	}
+	return a, b
+}
+
+// forComparison is like asTimes, and also converts two texts if both are times. Their order as text would depend on
+// their offsets and on the digits of their fractions.
+func (e *Evaluator) forComparison(a, b ref.Val) (_, _ ref.Val) {
+	if startsLikeDate(a) && startsLikeDate(b) {
+		if first, second := e.asTime(a), e.asTime(b); first.Type() == second.Type() {
+			return first, second
+		}
+	}
+	return e.asTimes(a, b)
+}
+
+func startsLikeDate(value ref.Val) bool {
+	const longest = len("2006-01-02 15:04:05.999999999 +07:00")
+	text, _ := value.(types.String)
+	return len(text) >= len(time.DateOnly) && len(text) <= longest && text[4] == '-' && text[7] == '-'
+}
+
+// asTime converts text that is a date such as 2026-03-01, which may be followed by a time of day in any form that
+// --since accepts. It returns other values unchanged.
+func (e *Evaluator) asTime(value ref.Val) ref.Val {
+	if !startsLikeDate(value) {
+		return value
+	}
+	text, _ := value.(types.String)
+	if known, found := e.times[text]; found {
+		return known
+	}
+	layout := time.RFC3339Nano
+	switch {
+	case len(text) == len(time.DateOnly):
+		layout = time.DateOnly
+	case text[len(time.DateOnly)] == ' ':
+		layout = time.DateTime
+	}
+	e.spend(buildSteps, 0)
+	parsed, err := time.Parse(layout, string(text))
+	if err != nil && e.spend(slowParseSteps, 0) {
+		parsed, err = records.ParseMoment(string(text))
+	}
+	if err != nil {
+		return value
+	}
+	return types.Timestamp{Time: parsed.UTC()}
+}
+
+// noteTime converts a constant that looks like a time, so that asTime need not do so for each record.
+func (c *compiler) noteTime(value ref.Val) {
+	if text, _ := value.(types.String); startsLikeDate(value) {
+		c.times[text] = c.asTime(value)
+	}
+}
+
+// inZone returns a function such as getHours(ZONE), given its forms without and with a zone. The library would read the
+// zone's file at each call.
+func (e *Evaluator) inZone(inUTC, standard function) function {
+	var loaded types.String
+	zone := time.UTC
+	return func(a, b ref.Val) ref.Val {
+		moment, isTime := a.(types.Timestamp)
+		name, isText := b.(types.String)
+		if !isTime || !isText || len(name) > maxParsedBytes {
+			return nil
+		}
+		if strings.Contains(string(name), ":") { // an offset
+			e.spend(buildSteps, 0)
+			return standard(a, b)
+		}
+		if name != loaded && e.spend(zoneSteps, 0) {
+			next, err := time.LoadLocation(string(name))
+			if err != nil {
+				return nil
+			}
+			loaded, zone = name, next
+		}
+		_, offset := moment.In(zone).Zone()
+		return inUTC(types.Timestamp{Time: moment.UTC().Add(time.Duration(offset) * time.Second)}, nil)
+	}
+}
