@@ -171,11 +171,12 @@ func (c *compiler) path(expr ast.Expr, steps []step) code {
 		return c.reject(expr, "write %s in lower case", strings.ToLower(word))
 	}
 	c.reach, c.nodes, steps[0].name = 0, c.nodes+int64(len(steps)/4), word
-	read, err := c.reader(c.textOf(expr), steps)
+	text := c.textOf(expr)
+	read, err := c.reader(text, steps)
 	if err != nil {
 		return c.reject(expr, "%v", err)
 	}
-	return read.value
+	return c.watch(text, read)
 }
 
 // item compiles a field or an item of something other than the record, or one with a computed name.

@@ -36,6 +36,10 @@ type Evaluator struct {
 	matched bool     // some record has
 	first   [2]error // the first type error, and the first undecodable record
 
+	watched   []*watched
+	histories map[topicPartition]*history
+	current   *history
+
 	record     *kgo.Record
 	number     int64 // identifies the current record
 	key, value document
@@ -47,6 +51,7 @@ type Evaluator struct {
 // New returns an Evaluator that matches all records, and has no fields.
 func New(options Options) *Evaluator {
 	e := &Evaluator{options: options, missing: types.NullValue, times: map[types.String]ref.Val{}}
+	e.histories = map[topicPartition]*history{}
 	e.key.init("key", schema.KeyHeader)
 	e.value.init("value", schema.ValueHeader)
 	return e
@@ -71,12 +76,16 @@ func (e *Evaluator) SetStrict(strict bool) {
 
 // RecordError is a type error in a record, or the reason why the record cannot be decoded.
 type RecordError struct {
+	Topic     string // may be empty
 	Partition int32
 	Offset    int64
 	Err       error
 }
 
 func (e *RecordError) Error() string {
+	if e.Topic != "" {
+		return fmt.Sprintf("partition %d offset %d of topic %s: %v", e.Partition, e.Offset, e.Topic, e.Err)
+	}
 	return fmt.Sprintf("partition %d offset %d: %v", e.Partition, e.Offset, e.Err)
 }
 
@@ -87,7 +96,9 @@ func (e *Evaluator) begin(record *kgo.Record) {
 
 // Match reports whether the expression is true for a record. A nil Evaluator matches all records, and an expression
 // matches no transaction marker. After an error, such as an unavailable registry, the caller must stop.
-func (e *Evaluator) Match(record *kgo.Record) (bool, error) {
+func (e *Evaluator) Match(record *kgo.Record) (bool, error) { return e.match(nil, record) }
+
+func (e *Evaluator) match(tally *Tally, record *kgo.Record) (bool, error) {
 	if e == nil || record.Attrs.IsControl() {
 		return e == nil || e.program == nil, nil
 	}
@@ -102,6 +113,7 @@ func (e *Evaluator) Match(record *kgo.Record) (bool, error) {
 		return false, e.stopped()
 	}
 	e.counts.Records++
+	e.observe(tally, result == types.True, isNull(result))
 	switch result := result.(type) {
 	case types.Bool:
 		e.matched = e.matched || bool(result)
@@ -139,7 +151,7 @@ func (e *Evaluator) countFault() error {
 	if errors.As(e.fault, new(undecodableError)) {
 		count, first = &e.counts.Undecodable, &e.first[1]
 	}
-	err := &RecordError{e.record.Partition, e.record.Offset, e.fault}
+	err := &RecordError{e.record.Topic, e.record.Partition, e.record.Offset, e.fault}
 	if *count++; *first == nil {
 		*first = err
 	}

@@ -4,9 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"sync/atomic"
-
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/firnlog/firn/internal/human"
 	"github.com/firnlog/firn/internal/jsonscan"
@@ -115,6 +112,11 @@ func (e *Evaluator) unknown() (problems []string) {
 		} else if use.bare && e.program != nil {
 			text += "; if it is text, put it in quotes"
 		}
+		if topics := e.topics(); len(topics) == 1 {
+			text = "topic " + topics[0] + ": " + text
+		} else if len(topics) > 1 {
+			text = "topics " + strings.Join(topics, ", ") + ": " + text
+		}
 		problems = append(problems, text)
 	}
 	return problems
@@ -136,30 +138,3 @@ func (e *Evaluator) Problems() []string {
 	}
 	return problems
 }
-
-// MissingNote says how many records did not match for lack of a field. It returns "" if there were none.
-func MissingNote(count int64) string {
-	if count == 0 {
-		return ""
-	}
-	return human.Count(count, "record") + " did not match because a field is missing or null"
-}
-
-// Tally adds up the records without a result for Evaluators that run concurrently.
-type Tally struct{ missing, failed atomic.Int64 }
-
-// MatchInto is like Match, and also counts the record in a Tally.
-func (e *Evaluator) MatchInto(tally *Tally, record *kgo.Record) (bool, error) {
-	before := e.counts
-	matches, err := e.Match(record)
-	switch after := e.counts; {
-	case after.Missing > before.Missing:
-		tally.missing.Add(1)
-	case err == nil && after.TypeErrors+after.Undecodable > before.TypeErrors+before.Undecodable:
-		tally.failed.Add(1)
-	}
-	return matches, err
-}
-
-// Take returns the records that lacked a field, and those that were skipped after an error. It resets both counts.
-func (t *Tally) Take() (missing, skipped int64) { return t.missing.Swap(0), t.failed.Swap(0) }

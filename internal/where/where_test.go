@@ -73,7 +73,7 @@ func TestExpressionsOverARecord(t *testing.T) {
 		"false":   {`status != "failed"`, `note > 1 && !ok`, `status in []`, `status.matches("^F")`},
 		"missing": {`note > 1`, `note != "a"`, `!(note == "a")`, `note.contains("a")`, `note.all(n, n)`},
 
-		`type error in 1 record, first at partition 2 offset 7: amount > "100" cannot be applied to a number and text`: {
+		`type error in 1 record, first at partition 2 offset 7 of topic orders: amount > "100" cannot be applied to a number and text`: {
 			`amount > "100"`, `note > 1 || amount > "100"`, `has(amount > "100")`,
 		},
 		"cannot be applied to text and a number":      {`status == 1`, `status != 1`, `record.key == 4711`},
@@ -277,7 +277,7 @@ record.time,record.key,amount,id,café,note,to,items[1].sku,"record.headers.trac
 	if got := string(asJSON) + string(asCSV); got != want {
 		t.Errorf("got\n%s", got)
 	}
-	if got := outcome(e, order()); got != "no record has the field gone (1 checked)" {
+	if got := outcome(e, order()); got != "topic orders: no record has the field gone (1 checked)" {
 		t.Error(got)
 	}
 	for _, list := range []string{"", "a,", "a,,b", "a..b", "a[", "a[x]", "“a”", "record", "record.size"} {

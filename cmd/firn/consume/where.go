@@ -127,7 +127,7 @@ func (q *queryFlags) finish(cmd *cobra.Command, err error) error {
 	if q.evaluator == nil || err != nil {
 		return err
 	}
-	if note := where.MissingNote(q.evaluator.Counts().Missing); note != "" {
+	for _, note := range q.evaluator.Notes() {
 		fmt.Fprintf(cmd.ErrOrStderr(), "firn: %s\n", note)
 	}
 	var problems []error

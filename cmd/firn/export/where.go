@@ -27,9 +27,10 @@ func (f *flags) checkWhere() error {
 
 // countUnmatched reports the records for which --where has had no result since the last call.
 func (s *session) countUnmatched(done *result) {
-	var missing int64
-	if missing, done.Skipped = s.Filtering.Take(); missing > 0 {
-		s.note("%s", where.MissingNote(missing))
+	var notes []string
+	notes, done.Skipped = s.Filtering.Take()
+	for _, note := range notes {
+		s.note("%s", note)
 	}
 }
 

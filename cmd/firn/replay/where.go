@@ -100,7 +100,7 @@ func (j *job) testWhere() error {
 
 // reportWhere adds what --where has met to the outcome of a run.
 func (j *job) reportWhere(err error) error {
-	missing, skipped := j.unmatched.Take()
+	notes, skipped := j.unmatched.Take()
 	_, atRecord := errors.AsType[*where.RecordError](err)
 	switch {
 	case atRecord && j.result.Earlier+j.result.Records > 0 && !j.dryRun:
@@ -110,8 +110,9 @@ func (j *job) reportWhere(err error) error {
 		return cli.Partial(fmt.Errorf("%w; correct --where, or add --skip-where-errors", err))
 	case where.IsMismatch(err):
 		return cli.Partial(fmt.Errorf("--where: %w", err))
-	case missing > 0:
-		j.note(where.MissingNote(missing))
+	}
+	for _, note := range notes {
+		j.note(note)
 	}
 	if skipped == 0 {
 		return err

@@ -77,11 +77,11 @@ func TestWhereMeansTheSameInConsumeAndReplayForEachFormat(t *testing.T) {
 		if got := s.download(name, query); got != "id,price\n9007199254740993,5.0\n" {
 			t.Errorf("%s over HTTP: %s", name, got)
 		}
-		s.firn("consume "+name+where, 0, `"price":5`, "1 record did not match because")
+		s.firn("consume "+name+where, 0, `"price":5`)
 		s.firn("consume "+name+" --where pirce>1 --count", 3, "0\n", "did you mean price?")
 		s.firn("consume "+name+` --where id=="1" --group g`, 3, "stopped at partition 0 offset 0")
 		s.firn("consume "+name+" --where id>1 --group g", 0, "9007199254740993")
-		s.firn("replay "+name+where+" --create --to copy-"+name, 0, "replayed 1 record ", "1 record did not match because")
+		s.firn("replay "+name+where+" --create --to copy-"+name, 0, "replayed 1 record ")
 		if got, want := s.read("copy-" + name)["0"], s.read(name)["0"][0]; len(got) != 1 || got[0] != want {
 			t.Errorf("%s: copied %q, want %q", name, got, want)
 		}
