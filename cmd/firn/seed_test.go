@@ -76,3 +76,36 @@ func TestSeedFailureLeavesANodeRunning(t *testing.T) {
 	s.ok(t, "", "broker log-level 1 warn")
 	s.expectWords(t, "broker log-level 1", 0, "WARN")
 }
+
+func TestSeedEncodesRowsWithTheSchemasBesideThem(t *testing.T) {
+	dir := t.TempDir()
+	if err := os.Mkdir(filepath.Join(dir, "shop"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	for name, text := range map[string]string{
+		"orders.csv":      "id,zip,size\n7,10115,S\n",
+		"orders-key.avsc": `{"type":"record","name":"Key","fields":[{"name":"id","type":"long"}]}`,
+		"orders-value.avsc": `{"type":"record","name":"Order","namespace":"shop","fields":[{"name":"zip","type":"string"},` +
+			`{"name":"size","type":["null","Size"]}]}`,
+		"size.avsc":               `{"type":"enum","name":"shop.Size","symbols":["S"]}`,
+		"paid.jsonl":              `{"sum":{"cents":5}}`,
+		"paid-value.proto":        "syntax = \"proto3\";\nimport \"shop/money.proto\";\nmessage Paid { Money sum = 1; }",
+		"shop/money.proto":        `syntax = "proto3"; message Money { int32 cents = 1; }`,
+		"later-value.schema.json": `{"properties":{"a":{"$ref":"text.schema.json"}}}`,
+		"text.schema.json":        `{"type":"string"}`,
+	} {
+		writeSeed(t, dir, name, text)
+	}
+	dev := startDev(t, "--brokers", "1", "--data-dir", t.TempDir(), "--port", fmt.Sprint(freeRange(t, 1)),
+		"--http-port", fmt.Sprint(freeRange(t, 1)), "--registry-port", "0", "--seed", dir,
+		"--set", "offsets.topic.num.partitions=1", "--set", "transaction.state.log.num.partitions=1")
+	defer dev.end(t)
+	s := shell{broker: dev.Brokers[0].Kafka}
+	got := s.ok(t, "", "consume orders --decode -f %k%v") + s.ok(t, "", "consume paid --decode -f %v")
+	if want := `{"id":7}{"zip":"10115","size":"S"}{"sum":{"cents":5}}`; got != want {
+		t.Errorf("records %s, want %s", got, want)
+	}
+	s.expectWords(t, "schema list", 0, "later-value", "paid-value", "shop/money.proto", "shop.Size", "text.schema.json")
+	s.ok(t, "", "topic describe later")
+	s.expectWords(t, "topic describe shop", cli.ExitFailed)
+}

@@ -328,7 +328,7 @@ var imports = []importRow{
 	{packages: "cmd/firn/topic", may: "cmd/firn/cli admin/view"},
 	{
 		packages: "cmd/firn/importer", may: "table/archive table/rowfile cmd/firn/cli cmd/firn/produce cmd/firn/topic",
-		testsMay: ". firntest cmd/firn/consume cmd/firn/group tiering/objectstore tiering/objectstore/objectstoretest",
+		testsMay: ". firntest cmd/firn/consume cmd/firn/group cmd/firn/schemas tiering/objectstore tiering/objectstore/objectstoretest",
 	},
 	{
 		packages: "cmd/firn/replay",
@@ -353,7 +353,7 @@ var imports = []importRow{
 	{
 		packages: "cmd/firn/node",
 		may: ". admin/console cmd/firn/cli cmd/firn/export/worker cmd/firn/demo cmd/firn/httpapi " +
-			"cmd/firn/importer cmd/firn/topic node/config " + // --seed, and the variables that firn dev ignores
+			"cmd/firn/importer cmd/firn/schemas cmd/firn/topic node/config " + // --seed, and the variables that firn dev ignores
 			"node/restore node/transfer tiering/objectstore tiering/objectstore/open tiering/owner", // firn tier copy and adopt, which no Go program needs
 		never: pebbleAndRaft + " " + buckets,
 	},

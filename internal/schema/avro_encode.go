@@ -3,6 +3,7 @@ package schema
 import (
 	"bytes"
 	"cmp"
+	"encoding/base64"
 	"encoding/binary"
 	"encoding/json"
 	"errors"
@@ -63,21 +64,30 @@ type avroEncoding struct {
 	out   []byte
 	steps int64 // the remaining work budget; without one, nested unions could take exponential time
 	depth int
+	// inBase64 is true if the JSON has bytes in Base64, rather than as one character each.
+	inBase64 bool
 }
 
-// appendFromJSON is the inverse of toJSON. It also accepts the tagged unions of Avro's own JSON encoding.
-func (t *avroTypes) appendFromJSON(dst, text []byte) ([]byte, error) {
+func checkSurrogates(text []byte) error {
+	if half := jsonscan.UnpairedSurrogate(text); half != "" {
+		return fmt.Errorf("%s is an unpaired surrogate, which is not valid text", half)
+	}
+	return nil
+}
+
+// encode is the inverse of toJSON. It also accepts the tagged unions of Avro's own JSON encoding.
+func (t *avroTypes) encode(dst, text []byte, inBase64 bool) ([]byte, error) {
 	decoder := json.NewDecoder(bytes.NewReader(text))
 	decoder.UseNumber()
 	var value any
 	if err := decoder.Decode(&value); err != nil {
 		return nil, err
 	}
-	if half := jsonscan.UnpairedSurrogate(text); half != "" {
-		return nil, fmt.Errorf("%s is an unpaired surrogate, which is not valid text", half)
+	if err := checkSurrogates(text); err != nil {
+		return nil, err
 	}
 	const baseSteps, stepsPerByte = 100_000, 100
-	e := avroEncoding{avroTypes: t, out: dst, steps: baseSteps + stepsPerByte*int64(len(text))}
+	e := avroEncoding{avroTypes: t, out: dst, steps: baseSteps + stepsPerByte*int64(len(text)), inBase64: inBase64}
 	switch failure := e.value(t.root, "", value); {
 	case e.steps < 0:
 		return nil, errTooComplex
@@ -108,6 +118,14 @@ func (e *avroEncoding) value(node *avro.SchemaNode, namespace string, value any)
 		return e.entries(node.Values, namespace, value)
 	case "union":
 		return e.union(node.Branches, namespace, value)
+	}
+	if text, isText := value.(string); isText && e.inBase64 && node.LogicalType == "" &&
+		(node.Type == "bytes" || node.Type == "fixed") {
+		data, err := base64.StdEncoding.DecodeString(text)
+		if err != nil {
+			return expected("bytes", value)
+		}
+		value = data
 	}
 	out, fits := appendAvroLeaf(e.out, node, value)
 	if !fits {

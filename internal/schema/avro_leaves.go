@@ -96,6 +96,11 @@ func avroInteger(logical string, value any) (n int64, fits bool) {
 		n, err := strconv.ParseInt(numberText(value), 10, 64)
 		return n, err == nil
 	}
+	if local, is := strings.CutPrefix(logical, "local-"); is {
+		logical, text = local, strings.Replace(text, " ", "T", 1)+"Z"
+	} else if unit, is := strings.CutPrefix(logical, "time-"); is {
+		logical, text = "timestamp-"+unit, "1970-01-01T"+text+"Z"
+	}
 	moment, err := time.Parse(time.RFC3339, text)
 	switch logical {
 	case "date":

@@ -8,8 +8,10 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"unicode/utf8"
 
+	"github.com/twmb/franz-go/pkg/kgo"
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
@@ -27,6 +29,8 @@ var ErrNotUTF8 = errors.New("it is not UTF-8, which JSON requires")
 type Encoder struct {
 	prefix, header []byte // the encoded schema id; exactly one of the two is set
 	appendPayload  func(dst, text []byte) ([]byte, error)
+	avro           *avroTypes // nil for another kind of schema
+	outline        func() *outline
 }
 
 // NewEncoder returns an encoder for a schema. A numeric id is written as a prefix of the data, and a GUID as a record
@@ -40,13 +44,23 @@ func NewEncoder(id ID, parsed *format.Schema, message string) (*Encoder, error) 
 			return nil, err
 		}
 		e.appendPayload = protobufEncoder(parsed.Protobuf(), named)
+		e.outline = sync.OnceValue(func() *outline { return outlines{}.ofMessage(named) })
 		indexes = encodeIndexes(parsed.Protobuf().Indexes(named))
 	case message != "":
 		return nil, fmt.Errorf("it has no message %s: it is not a Protobuf schema", message)
 	case parsed.Kind() == format.JSON:
 		e.appendPayload = func(dst, text []byte) ([]byte, error) { return append(dst, text...), parsed.ValidateJSON(text) }
+		e.outline = sync.OnceValue(func() *outline {
+			root, _ := outlines{}.ofJSON(parsed.JSON(), parsed.JSON().Tree(), 0)
+			return root
+		})
 	default:
-		e.appendPayload = newAvroTypes(parsed.Avro().Root()).appendFromJSON
+		e.avro = newAvroTypes(parsed.Avro().Root())
+		e.appendPayload = func(dst, text []byte) ([]byte, error) { return e.avro.encode(dst, text, false) }
+		e.outline = sync.OnceValue(func() *outline {
+			root, _ := outlines{}.ofAvro(e.avro, e.avro.root, "")
+			return root
+		})
 	}
 	if id.Number == 0 {
 		e.header = slices.Concat([]byte{guidMagic}, id.GUID[:], indexes)
@@ -58,6 +72,20 @@ func NewEncoder(id ID, parsed *format.Schema, message string) (*Encoder, error) 
 
 // Header returns the value for the record's KeyHeader or ValueHeader, or nil if the id is a prefix.
 func (e *Encoder) Header() []byte { return e.header }
+
+// SetHeader gives a record the Header under a name, KeyHeader or ValueHeader. It removes any other schema id from the
+// headers, because consumers would prefer that to the new one.
+func (e *Encoder) SetHeader(record *kgo.Record, name string) {
+	if slices.Equal(e.header, Header(record, name)) {
+		return
+	}
+	record.Headers = slices.DeleteFunc(slices.Clone(record.Headers), func(h kgo.RecordHeader) bool {
+		return h.Key == name || h.Key == ApicurioHeader(name)
+	})
+	if e.header != nil {
+		record.Headers = append(record.Headers, kgo.RecordHeader{Key: name, Value: e.header})
+	}
+}
 
 // Encode converts JSON text to a record key or value in the schema's wire format. If the schema expects a string, the
 // quotes may be omitted.
@@ -81,13 +109,20 @@ func (e *Encoder) Encode(text []byte) ([]byte, error) {
 // EncodeJSON is like Encode, but requires valid JSON. It never treats unquoted text, such as null or a number, as a
 // string.
 func (e *Encoder) EncodeJSON(text []byte) ([]byte, error) {
+	if err := checkJSON(text); err != nil {
+		return nil, err
+	}
+	return e.encodeTree(text, Dialect{})
+}
+
+func checkJSON(text []byte) error {
 	if !utf8.Valid(text) {
-		return nil, ErrNotUTF8
+		return ErrNotUTF8
 	}
 	if !jsonscan.Valid(text) {
-		return nil, jsonscan.Fault(text)
+		return jsonscan.Fault(text)
 	}
-	return e.appendPayload(append(make([]byte, 0, len(e.prefix)+len(text)), e.prefix...), text)
+	return nil
 }
 
 func encodeIndexes(indexes []int) []byte {

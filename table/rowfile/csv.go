@@ -40,6 +40,7 @@ type column struct {
 	name        string
 	label       []byte // JSON prefix: "name":
 	unnamed     bool   // has no header name; omitted from rows where it is empty
+	keepsEmpty  bool   // see Declared
 	given, kind Type
 	fields      []int // indexes of the Options.Fields that select it
 
@@ -276,7 +277,7 @@ func (t *table) decodeAny(p *Piece, raw *rawRow, row *Row) error {
 // isNull reports whether a cell is null. That includes an unquoted \N, as in database dumps.
 func (t *table) isNull(c *column, value cell) bool {
 	if len(value.text) == 0 {
-		return !value.quoted || t.allQuoted || c.kind != Text
+		return (!value.quoted || t.allQuoted) && !c.keepsEmpty || c.kind != Text
 	}
 	return string(value.text) == `\N` && !value.quoted
 }

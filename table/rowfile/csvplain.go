@@ -42,7 +42,8 @@ func (t *table) decodePlain(p *Piece, text []byte, row *Row) bool {
 		}
 		value := text[at:end]
 		switch out = append(append(out, separator), c.label...); {
-		case len(value) == 0 && (c.unnamed || t.escape == EscapePostgres), c.noThousands && mayMarkThousands(value):
+		case len(value) == 0 && (c.unnamed || c.keepsEmpty || t.escape == EscapePostgres),
+			c.noThousands && mayMarkThousands(value):
 			return false
 		case len(value) == 0:
 			out, value = append(out, "null"...), nil

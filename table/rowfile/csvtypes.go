@@ -2,6 +2,7 @@ package rowfile
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"strconv"
 	"strings"
@@ -21,6 +22,12 @@ const (
 	Boolean
 )
 
+// Declared is what a schema says of a CSV column.
+type Declared struct {
+	Type       Type
+	KeepsEmpty bool // an empty cell is an empty text, not null
+}
+
 // ParseTypes parses items of the form COLUMN=TYPE. A bare TYPE is the default for all other columns, and is stored
 // under the key "".
 func ParseTypes(list []string) (map[string]Type, error) {
@@ -39,7 +46,9 @@ func ParseTypes(list []string) (map[string]Type, error) {
 func (t *table) settleTypes(names []string, rows []sampleRow) error {
 	given := t.reader.options.Types
 	for i := range t.columns {
-		t.columns[i].given = given[""]
+		c := &t.columns[i]
+		declared := t.reader.options.Declared[c.name]
+		c.given, c.keepsEmpty = cmp.Or(given[""], declared.Type), declared.KeepsEmpty
 	}
 	for name, kind := range given {
 		if name == "" {

@@ -63,11 +63,12 @@ type Options struct {
 
 	// The remaining fields apply only to CSV.
 	Delimiter  byte
-	HeaderLine int64           // the header's line number, counted from 1
-	Columns    []string        // the column names; if set without HeaderLine, the file is taken to have no header
-	Types      map[string]Type // types by column name; the key "" sets the default
-	Decimal    byte            // the decimal mark of locale-formatted numbers; 0 accepts only JSON numbers
-	KeepSpaces bool            // keep the spaces around unquoted values
+	HeaderLine int64               // the header's line number, counted from 1
+	Columns    []string            // the column names; if set without HeaderLine, the file is taken to have no header
+	Types      map[string]Type     // types by column name; the key "" sets the default
+	Declared   map[string]Declared // by column name; Types has precedence, and a file need not have these columns
+	Decimal    byte                // the decimal mark of locale-formatted numbers; 0 accepts only JSON numbers
+	KeepSpaces bool                // keep the spaces around unquoted values
 	Escape     Escape
 	EmptyRows  EmptyRows
 }

@@ -43,6 +43,7 @@ type request struct {
 	headers                     []string
 	timeFormat, timeZone        string
 	repartition, changeMapping  bool
+	schemas                     produce.SchemaFlags
 
 	create     bool
 	partitions int32
@@ -73,6 +74,8 @@ func Command() *cobra.Command {
 			"FILE may be a directory, a pattern with * and **, the URL of a bucket with a prefix or a\n" +
 			"pattern, or - for standard input. Files are read in natural order, so 9.json precedes 10.json. A\n" +
 			"directory such as year=2013 adds that field to the rows below it.\n\n" +
+			"--schema encodes the rows as Avro, Protobuf or JSON Schema, with a schema from the registry. A row that\n" +
+			"does not match is invalid. --key-schema encodes --key, or else the fields that the schema names.\n\n" +
 			"Archives of topics get their keys, values, timestamps, headers and partitions back, as far as they\n" +
 			"have them. These are the files of firn export, the trees of the S3 sinks of Confluent, Aiven and\n" +
 			"Lenses, and the output of firn consume -f json or kcat -J.\n\n" +
@@ -84,6 +87,7 @@ func Command() *cobra.Command {
 			"Invalid rows go to FILE.rejected with the reason, and the exit status is 3.",
 		Example: "  firn import flights flights.csv.gz --create --key tail --time time\n" +
 			"  firn import sales sales.csv --encoding latin1 --decimal comma --time day --time-format '%d/%m/%Y'\n" +
+			"  firn import orders orders.parquet --schema orders-value --key id\n" +
 			"  firn import orders 's3://archive/topics/orders/' --create --dry-run\n" +
 			"  firn import copy out/ --create                # files of firn export",
 		Args: cli.Takes(cobra.MinimumNArgs(2)),
@@ -91,6 +95,7 @@ func Command() *cobra.Command {
 	brokers := cli.AddBrokerFlag(cmd)
 	r.addReadingFlags(cmd.Flags())
 	r.addRecordFlags(cmd.Flags())
+	r.schemas.Add(cmd)
 	r.addSendingFlags(cmd.Flags())
 	cli.CompleteFlag(cmd, "layout", layoutNames()...)
 	cmd.ValidArgsFunction = func(cmd *cobra.Command, args []string, word string) ([]string, cobra.ShellCompDirective) {
@@ -163,7 +168,7 @@ func (r *request) addRecordFlags(flags *pflag.FlagSet) {
 		"format of --time: strftime, such as '%d/%m/%Y %H:%M', or unix, unix-ms, unix-us, unix-ns, excel")
 	flags.StringVar(&r.timeZone, "time-zone", "UTC", "time zone for times without one, such as Europe/Berlin or +05:30")
 	flags.BoolVar(&r.changeMapping, "change-mapping", false,
-		"allow other flags for the key, value, time, headers or partition than earlier runs had")
+		"allow other flags for the key, value, time, headers or partition, or other schemas, than earlier runs had")
 }
 
 func (r *request) addSendingFlags(flags *pflag.FlagSet) {
@@ -196,11 +201,15 @@ func (r *request) addSendingFlags(flags *pflag.FlagSet) {
 func (j *job) settle(given func(flag string) bool) (err error) {
 	for _, pair := range [][2]string{
 		{"partitions", "create"}, {"replicas", "create"}, {"config", "create"},
-		{"time-format", "time"}, {"time-zone", "time"},
+		{"time-format", "time"}, {"time-zone", "time"}, {"registry", "schema"},
 	} {
-		if given(pair[0]) && !given(pair[1]) {
+		// A schema may have times too.
+		if given(pair[0]) && !given(pair[1]) && (pair[1] == "create" || !given("schema") && !given("key-schema")) {
 			return fmt.Errorf("--%s requires --%s", pair[0], pair[1])
 		}
+	}
+	if err := j.schemas.Check(given); err != nil {
+		return err
 	}
 	if j.partition != "" && j.repartition {
 		return errors.New("--partition and --repartition are mutually exclusive")

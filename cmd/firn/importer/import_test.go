@@ -18,6 +18,7 @@ import (
 
 	"github.com/firnlog/firn/cmd/firn/cli"
 	"github.com/firnlog/firn/cmd/firn/consume"
+	"github.com/firnlog/firn/cmd/firn/schemas"
 	"github.com/firnlog/firn/cmd/firn/topic"
 	"github.com/firnlog/firn/firntest"
 	"github.com/firnlog/firn/table/archive"
@@ -57,7 +58,7 @@ func (u *user) firn(line string, status int, says ...string) string {
 func (u *user) try(line string) (stdout, said string, status int) {
 	var out, messages bytes.Buffer
 	root := &cobra.Command{Use: "firn", SilenceErrors: true, SilenceUsage: true}
-	root.AddCommand(Command(), topic.Command(), consume.Command())
+	root.AddCommand(Command(), topic.Command(), consume.Command(), schemas.Command())
 	root.SetArgs(strings.Fields(line))
 	root.SetIn(strings.NewReader(u.stdin))
 	root.SetOut(&out)

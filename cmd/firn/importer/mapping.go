@@ -24,6 +24,7 @@ type mapping struct {
 	headers                     []headerField
 	times                       rowfile.Times
 	repartition                 bool
+	schemas                     encoding
 }
 
 type headerField struct {
@@ -48,6 +49,7 @@ func (r *request) newMapping() (mapping, error) {
 	if err != nil {
 		return m, err
 	}
+	m.schemas.times, _ = rowfile.NewTimes("", zone) // only a format can be invalid
 	if m.times, err = rowfile.NewTimes(r.timeFormat, zone); err != nil {
 		return m, fmt.Errorf("--time-format: %w", err)
 	}
@@ -78,9 +80,12 @@ func (m *mapping) apply(in *input, row *rowfile.Row, record *kgo.Record) (err er
 		record.Partition = in.sink.partition
 	}
 	if row.Value == nil && (in.sink != nil || in.reader.Dump) {
-		return nil // a tombstone has no fields
+		return m.encode(in, row, record) // a tombstone has no fields
 	}
 	if err := m.takeFields(row, record); err != nil {
+		return err
+	}
+	if err := m.encode(in, row, record); err != nil {
 		return err
 	}
 	switch {

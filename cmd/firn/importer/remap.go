@@ -43,6 +43,7 @@ func (r *request) mappingFlags() string {
 	if add("--partition", r.partition); r.repartition {
 		words = append(words, "--repartition")
 	}
+	words = append(words, r.schemas.Loaded()...)
 	text := cmp.Or(strings.Join(words, " "), "none")
 	if encoded, _ := json.Marshal(text); len(encoded) > mappingBytes {
 		return fmt.Sprintf("%.20s… (hash %x)", text, hashOf(text)[:6])

@@ -93,6 +93,9 @@ func (j *job) start(ctx context.Context) (p *producer, err error) {
 		return nil, err
 	}
 	defer reader.close()
+	if err := j.loadSchemas(reader.client); err != nil {
+		return nil, err
+	}
 	exists, err := j.findTopic(reader.client)
 	if err != nil {
 		return nil, err

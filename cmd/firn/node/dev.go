@@ -41,7 +41,8 @@ func DevCommand() *cobra.Command {
 			"their bucket; --set firn.remote.storage.default=false turns that off.\n\n" +
 			"--seed creates and fills topics before the addresses are printed. Each file or subdirectory that\n" +
 			"`firn import` reads becomes the topic of its name. A file TOPIC.flags holds flags for that import,\n" +
-			"one on each line; alone, it creates an empty topic. Topics that exist are not changed.",
+			"one on each line; alone, it creates an empty topic. TOPIC-value.avsc, .proto or .schema.json is\n" +
+			"registered and encodes the values, and TOPIC-key.* the keys. Topics that exist are not changed.",
 		Example: "  firn dev\n" +
 			"  firn dev --seed testdata/topics\n" +
 			"  firn dev --brokers 1 --data-dir /tmp/one\n" +
@@ -99,7 +100,7 @@ func (f *devFlags) run(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	if err := seed(ctx, notes, f.seedDir, nodes[0].Addr(), f.cluster.dir); err != nil {
+	if err := seed(ctx, notes, f.seedDir, nodes[0].Addr(), "", f.cluster.dir); err != nil {
 		return errors.Join(err, stopDev(context.WithoutCancel(ctx), nodes))
 	}
 	result := f.cluster.describe(nodes)

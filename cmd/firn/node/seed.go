@@ -16,6 +16,7 @@ import (
 
 	"github.com/firnlog/firn/cmd/firn/cli"
 	"github.com/firnlog/firn/cmd/firn/importer"
+	"github.com/firnlog/firn/cmd/firn/schemas"
 	"github.com/firnlog/firn/cmd/firn/topic"
 )
 
@@ -25,6 +26,10 @@ const seedUsage = "create the missing topics from the files in `DIR`: orders.csv
 type seeder struct {
 	logger *slog.Logger
 	broker string
+	// registry is the address of the schema registry, or "" to find it as commands do.
+	registry   string
+	dir        string
+	registered map[string]string // SUBJECT:VERSION by schema file
 	// stateDir holds the rejected rows, and a marker file for each topic that is not fully seeded yet. After a restart, an
 	// existing topic is seeded only if it has a marker. Skipping all existing topics could leave one half filled, and
 	// importing into all of them would duplicate records once the import's committed offsets have expired.
@@ -33,19 +38,22 @@ type seeder struct {
 
 // seed creates and fills topics from dir, unless dir is "". It continues after a failed topic, and returns all
 // errors.
-func seed(ctx context.Context, logger *slog.Logger, dir, broker, dataDir string) error {
+func seed(ctx context.Context, logger *slog.Logger, dir, broker, registry, dataDir string) error {
 	if dir == "" {
 		return nil
 	}
 	topics, ignored, err := readSeedDir(dir)
 	if len(ignored) > 0 {
-		logger.Warn("ignoring seed files that are hidden or lack an extension such as .csv, .jsonl or .parquet",
-			"files", ignored)
+		logger.Warn("ignoring seed files that are hidden or lack an extension such as .csv, .jsonl or .parquet, and "+
+			"schemas without a name such as TOPIC-value.avsc", "files", ignored)
 	}
 	if err != nil || len(topics) == 0 {
 		return err
 	}
-	s := seeder{logger: logger, broker: broker, stateDir: filepath.Join(dataDir, "seed")}
+	s := seeder{
+		logger: logger, broker: broker, registry: registry, dir: dir, registered: map[string]string{},
+		stateDir: filepath.Join(dataDir, "seed"),
+	}
 	existing, err := s.listTopics(ctx)
 	if err != nil {
 		return fmt.Errorf("list the topics before seeding: %w", err)
@@ -80,18 +88,16 @@ func (s seeder) fill(ctx context.Context, name string, files seedTopic, exists b
 	if err := errors.Join(os.MkdirAll(s.stateDir, 0o700), os.WriteFile(marker, nil, 0o600)); err != nil {
 		return err
 	}
-	command := []string{"import", "--create", "--rejected", s.stateDir}
+	schemaFlags, err := s.registerSchemas(ctx, name, files)
+	if err != nil {
+		return err
+	}
+	command := append([]string{"import", "--create", "--rejected", s.stateDir}, schemaFlags...)
 	if len(files.inputs) == 0 {
 		command = []string{"topic", "create", "--if-not-exists"}
 	}
-	root := &cobra.Command{Use: "firn", SilenceErrors: true, SilenceUsage: true}
-	root.AddCommand(importer.Command(), topic.Command())
-	root.SetGlobalNormalizationFunc(cli.KafkaFlagNames)
-	cli.AcceptUnits(root)
-	root.SetArgs(slices.Concat(command, []string{"-b", s.broker}, files.flags, []string{"--", name}, files.inputs))
-	root.SetOut(io.Discard)
-	root.SetErr(noteLog{s.logger.With("topic", name)})
-	switch err := root.ExecuteContext(cli.WithoutProfiles(ctx)); cli.ExitStatus(err) {
+	command = slices.Concat(command, []string{"-b", s.broker}, files.flags, []string{"--", name}, files.inputs)
+	switch err := runCommand(ctx, s.logger.With("topic", name), io.Discard, command); cli.ExitStatus(err) {
 	case 0:
 		s.logger.Info("seeded topic", "topic", name)
 	case cli.ExitPartial:
@@ -100,6 +106,17 @@ func (s seeder) fill(ctx context.Context, name string, files seedTopic, exists b
 		return err
 	}
 	return os.Remove(marker)
+}
+
+func runCommand(ctx context.Context, logger *slog.Logger, out io.Writer, args []string) error {
+	root := &cobra.Command{Use: "firn", SilenceErrors: true, SilenceUsage: true}
+	root.AddCommand(importer.Command(), topic.Command(), schemas.Command())
+	root.SetGlobalNormalizationFunc(cli.KafkaFlagNames)
+	cli.AcceptUnits(root)
+	root.SetArgs(args)
+	root.SetOut(out)
+	root.SetErr(noteLog{logger})
+	return root.ExecuteContext(cli.WithoutProfiles(ctx))
 }
 
 // noteLog logs what a command writes to stderr.

@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/firnlog/firn/internal/settings"
@@ -15,10 +16,12 @@ import (
 type seedTopic struct {
 	inputs []string // files and directories; without any, the topic stays empty
 	flags  []string
+
+	keySchema, valueSchema string // files; empty if there is none
 }
 
 // readSeedDir returns the topics of a seed directory by name, and the entries that it ignored because they are hidden
-// or lack a known extension.
+// or lack a known extension, or are schemas that no topic needs.
 func readSeedDir(dir string) (topics map[string]seedTopic, ignored []string, err error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
@@ -38,6 +41,17 @@ func readSeedDir(dir string) (topics map[string]seedTopic, ignored []string, err
 		info, err := os.Stat(path) // os.Stat follows symlinks, which a mounted Kubernetes ConfigMap consists of
 		if err != nil {
 			return nil, nil, err
+		}
+		if base, isSchema := cutSchemaExtension(entry.Name()); isSchema && !info.IsDir() {
+			if added, err := addSeedSchema(topics, base, path); err != nil {
+				return nil, nil, err
+			} else if !added {
+				ignored = append(ignored, entry.Name())
+			}
+			continue
+		}
+		if info.IsDir() && holdsOnlySchemas(path) {
+			continue
 		}
 		name, isFlags := strings.CutSuffix(entry.Name(), ".flags")
 		if info.IsDir() {
@@ -59,7 +73,25 @@ func readSeedDir(dir string) (topics map[string]seedTopic, ignored []string, err
 		}
 		topics[name] = topic
 	}
-	return topics, ignored, nil
+	used := referencedSchemas(dir, topics)
+	return topics, slices.DeleteFunc(ignored, func(name string) bool { return used[filepath.Join(dir, name)] }), nil
+}
+
+// referencedSchemas returns the schema files that the topics need, directly or not.
+func referencedSchemas(dir string, topics map[string]seedTopic) map[string]bool {
+	used, files := map[string]bool{"": true}, []string(nil)
+	for _, topic := range topics {
+		files = append(files, topic.keySchema, topic.valueSchema)
+	}
+	for ; len(files) > 0; files = files[1:] {
+		if !used[files[0]] {
+			used[files[0]] = true
+			for _, reference := range schemaReferences(dir, files[0]) {
+				files = append(files, reference.file)
+			}
+		}
+	}
+	return used
 }
 
 // readSeedFlags reads a TOPIC.flags file, which holds one flag per line. Everything after the flag's name is its value,

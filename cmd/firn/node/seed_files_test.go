@@ -36,3 +36,21 @@ func TestSeedFilesNameTheirTopics(t *testing.T) {
 		}
 	}
 }
+
+func TestSeedNamesSchemasThatAreUnusedOrCompete(t *testing.T) {
+	dir := t.TempDir()
+	if err := os.CopyFS(dir, fstest.MapFS{
+		"a-value.proto": {Data: []byte(`import "used.proto";`)}, "used.proto": {}, "a.avsc": {},
+	}); err != nil {
+		t.Fatal(err)
+	}
+	if _, ignored, err := readSeedDir(dir); err != nil || !cmp.Equal(ignored, []string{"a.avsc"}) {
+		t.Errorf("ignored %v: %v", ignored, err)
+	}
+	if err := os.Rename(filepath.Join(dir, "a.avsc"), filepath.Join(dir, "a-value.avsc")); err != nil {
+		t.Fatal(err)
+	}
+	if _, _, err := readSeedDir(dir); err == nil || !strings.Contains(err.Error(), "both the schema of a-value") {
+		t.Error(err)
+	}
+}

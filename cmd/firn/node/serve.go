@@ -111,7 +111,8 @@ func serve(ctx context.Context, cfg firn.Config, deps firn.Dependencies, seedDir
 		logger.Info("object store is on this node's own disk, so it frees no space and is lost with that disk: " +
 			"set firn.object.store to a bucket")
 	}
-	if err := seed(ctx, logger, seedDir, running.Addr(), cfg.DataDir); err != nil && ctx.Err() == nil {
+	registry := seedRegistry(&cfg, running.RegistryAddr())
+	if err := seed(ctx, logger, seedDir, running.Addr(), registry, cfg.DataDir); err != nil && ctx.Err() == nil {
 		logger.Error("failed to seed topics; the next start tries again", "err", err)
 	}
 	select {

@@ -4,9 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"slices"
 
-	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/firnlog/firn/cmd/firn/cli"
@@ -25,105 +23,26 @@ const maxEncoders = 1000
 
 // encoder converts keys and values from JSON to the wire format of their schemas.
 type encoder struct {
-	keys, values encodedField
-	inHeader     bool
-	registry     *cli.RegistryFlag
-
-	session *cli.Session
-	source  *schema.Client // the schema registry client; nil until it is needed
-	named   map[inputSchema]*schema.Encoder
+	SchemaFlags
+	named map[inputSchema]*schema.Encoder
 }
 
-// encodedField holds the schema flags for either keys or values.
-type encodedField struct {
-	name, header     string
-	version, message string
-	encoder          *schema.Encoder // encoder for --schema or --key-schema; nil if that flag is not set
-}
-
-func (e *encoder) addFlags(cmd *cobra.Command) {
-	e.keys = encodedField{name: "key", header: schema.KeyHeader}
-	e.values = encodedField{name: "value", header: schema.ValueHeader}
-	flags := cmd.Flags()
-	flags.StringVar(&e.values.version, "schema", "", "encode JSON values with the schema `SUBJECT[:VERSION]`")
-	flags.StringVar(&e.keys.version, "key-schema", "", "encode JSON keys with the schema `SUBJECT[:VERSION]`")
-	flags.StringVar(&e.values.message, "message", "", "Protobuf message `NAME` for --schema (default the first)")
-	flags.StringVar(&e.keys.message, "key-message", "", "Protobuf message `NAME` for --key-schema (default the first)")
-	flags.BoolVar(&e.inHeader, "schema-in-header", false,
-		"put the schema's GUID into a record header, instead of its id before the data")
-	e.registry = cli.AddRegistryFlag(cmd)
-}
-
-// check validates the schema flags. It rejects combinations that would silently leave records unencoded, such as
-// --message without --schema.
 func (e *encoder) check(given func(flag string) bool, format string) error {
-	for _, field := range []struct{ prefix, version string }{{"", e.values.version}, {"key-", e.keys.version}} {
-		flag := field.prefix + "schema"
-		if _, _, err := schema.ParseVersion(field.version); err != nil && given(flag) {
-			return fmt.Errorf("--%s: %w", flag, err)
-		}
-		if given(field.prefix+"message") && !given(flag) {
-			return fmt.Errorf("--%smessage requires --%s", field.prefix, flag)
-		}
+	if err := e.Check(given); err != nil {
+		return err
 	}
-	switch {
-	case given("schema") || given("key-schema"):
-	case e.inHeader:
-		return errors.New("--schema-in-header requires --schema or --key-schema")
-	case given("registry") && format != records.FormatJSON && format != records.FormatJSONLines:
+	if given("registry") && !given("schema") && !given("key-schema") && format != records.FormatJSON &&
+		format != records.FormatJSONLines {
 		return errors.New("--registry requires --schema, --key-schema or --format json")
 	}
 	return nil
 }
 
 // start loads the schemas named by --schema and --key-schema, so that a wrong name fails before any input is read.
-func (e *encoder) start(session *cli.Session) (err error) {
-	e.session, e.named = session, map[inputSchema]*schema.Encoder{}
-	for _, field := range []*encodedField{&e.keys, &e.values} {
-		if field.version == "" {
-			continue
-		}
-		if field.encoder, err = e.forVersion(field); err != nil {
-			return fmt.Errorf("schema %s: %w", field.version, err)
-		}
-	}
-	return nil
-}
-
-func (e *encoder) connect() (err error) {
-	if e.source == nil {
-		e.source, err = e.registry.Open(e.session.Ctx, e.session)
-	}
+func (e *encoder) start(session *cli.Session) error {
+	e.named = map[inputSchema]*schema.Encoder{}
+	_, _, err := e.Load(session)
 	return err
-}
-
-func (e *encoder) forVersion(field *encodedField) (*schema.Encoder, error) {
-	if err := e.connect(); err != nil {
-		return nil, err
-	}
-	subject, version, _ := schema.ParseVersion(field.version) // encoder.check has already validated it
-	stored, err := e.source.Version(e.session.Ctx, subject, version)
-	if errors.Is(err, schema.ErrNotFound) {
-		return nil, fmt.Errorf("%w: see `firn schema list`, or register it with `firn schema add`", schema.ErrNotFound)
-	}
-	if err != nil {
-		return nil, err
-	}
-	id := schema.ID{Number: stored.ID}
-	if e.inHeader {
-		if id, err = schema.ParseID(stored.GUID); err != nil {
-			return nil, errors.New("the registry returns no GUID: remove --schema-in-header")
-		}
-	}
-	return e.load(id, stored, field.message)
-}
-
-func (e *encoder) load(id schema.ID, stored schema.Stored, message string) (*schema.Encoder, error) {
-	parsed, err := schema.Load(e.session.Ctx, e.source, stored)
-	if err != nil {
-		return nil, err
-	}
-	return schema.NewEncoder(id, parsed, message)
 }
 
 // inputSchema identifies a schema that a line of the input refers to. It includes the topic, which determines the
@@ -193,15 +112,7 @@ func (e *encoder) field(f *encodedField, named *records.Schema, record *kgo.Reco
 	if data, err = encode(text); err != nil {
 		return nil, f.explain(text, err)
 	}
-	// Replace or remove any schema header from the input, because consumers would prefer it to the new schema id.
-	if header := chosen.Header(); !slices.Equal(header, schema.Header(record, f.header)) {
-		record.Headers = slices.DeleteFunc(record.Headers, func(h kgo.RecordHeader) bool {
-			return h.Key == f.header || h.Key == schema.ApicurioHeader(f.header)
-		})
-		if header != nil {
-			record.Headers = append(record.Headers, kgo.RecordHeader{Key: f.header, Value: header})
-		}
-	}
+	chosen.SetHeader(record, f.header)
 	return data, nil
 }
 

@@ -86,7 +86,7 @@ func Command() *cobra.Command {
 	brokers := cli.AddBrokerFlag(cmd)
 	request.addInputFlags(cmd.Flags())
 	request.addSendingFlags(cmd.Flags())
-	request.encoder.addFlags(cmd)
+	request.encoder.Add(cmd)
 	completeProduce(cmd, brokers)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if request.format == cli.FormatHelp {
