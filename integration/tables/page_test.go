@@ -13,7 +13,7 @@ import (
 )
 
 func TestTheExamplesOfThePageRun(t *testing.T) {
-	s := withFirn(t)
+	s := withFirn(t, "firn.registry.listener=127.0.0.1:0")
 	s.flights("-p 2")
 	s.runPage()
 }
