@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/firnlog/firn/admin/call"
+	"github.com/firnlog/firn/broker/record/selector"
 	"github.com/firnlog/firn/internal/records"
 )
 
@@ -31,7 +32,9 @@ func (q *query) command(topic string) string {
 	add(!q.filter.Window.IsZero(), q.filter.Window.String())
 	add(q.start == startLive, "--follow")
 	add(len(q.partitions) > 0, "--partitions="+strings.ReplaceAll(strings.Trim(fmt.Sprint(q.partitions), "[]"), " ", ","))
-	add(q.filter.ExactKey != nil, "--key="+call.ShellWord(string(q.filter.ExactKey)))
+	add(q.filter.ExactKey != nil, "--key="+call.ShellWord(string(q.keys.Append(nil, q.filter.ExactKey))))
+	add(!q.keys.IsText(), "--key-encoding="+string(q.keys))
+	add(q.decoding != selector.DecodeAuto, "--decode="+string(q.decoding))
 	for _, header := range q.filter.ExactHeaders {
 		words = append(words, "--header="+call.ShellWord(header.Key+"="+string(header.Value)))
 	}

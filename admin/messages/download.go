@@ -62,6 +62,9 @@ func (s *service) download(w http.ResponseWriter, r *http.Request, c *call.Calle
 	var line []byte
 	_, err = read.search.Each(r.Context(), spans, func(hit search.Hit) (err error) {
 		hit.Topic = read.topic.Name
+		if read.as != asJSONLines || read.fields != "" { // otherwise the line has the stored key
+			hit.Record = read.selector.View(hit.Record)
+		}
 		if line, err = output(line[:0], nil, hit.Record); err == nil {
 			begin()
 			_, err = w.Write(line)

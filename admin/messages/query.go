@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/firnlog/firn/broker/record/selector"
 	"github.com/firnlog/firn/internal/pattern"
 	"github.com/firnlog/firn/internal/records"
 )
@@ -46,6 +47,8 @@ type query struct {
 	offsets    records.OffsetRange
 	partitions []int32 // the requested partitions, sorted; nil selects all
 	filter     records.Filter
+	decoding   selector.Decoding
+	keys       records.KeyEncoding
 	committed  bool
 	markers    bool
 	limit      int
@@ -140,6 +143,14 @@ func parseQuery(raw string, partitions int, now time.Time) (query, error) {
 		limit: int(p.number("limit", cmp.Or(p.text("limit"), strconv.Itoa(usualLimit)), 1, maxLimit)),
 	}
 	q.where, q.fields, q.as = p.text("where"), p.text("fields"), p.choice("as", asJSONLines, asCSV, asRawCSV)
+	q.decoding = selector.Decoding(p.choice("decode", selector.Decodings()...))
+	q.keys = records.KeyEncoding(p.choice("key_encoding", records.KeyEncodings()...))
+	if key := p.text("exact_key"); key != "" {
+		var err error
+		if q.filter.ExactKey, err = q.keys.Parse([]byte(key)); err != nil {
+			p.fail("exact_key", "%w: check key_encoding", err)
+		}
+	}
 	q.offsets, q.filter.Window = p.offsets(q.start, now), p.window(now)
 	for _, list := range p.all("partition") {
 		for text := range strings.SplitSeq(list, ",") {
@@ -213,9 +224,6 @@ func (p *parameters) filter() (filter records.Filter) {
 		return compiled
 	}
 	filter.Key, filter.Value = parse("key", p.text("key")), parse("value", p.text("value"))
-	if key := p.text("exact_key"); key != "" {
-		filter.ExactKey = []byte(key)
-	}
 	headers, exact := p.all("header"), p.all("exact_header")
 	if len(headers)+len(exact) > maxHeaderFilters {
 		p.fail("header", "a search can have at most %d header filters", maxHeaderFilters)

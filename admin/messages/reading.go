@@ -4,7 +4,9 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -13,6 +15,7 @@ import (
 	"github.com/firnlog/firn/admin/search"
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/broker/auth/acl"
+	"github.com/firnlog/firn/broker/record/selector"
 	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/schema"
 	"github.com/firnlog/firn/internal/where"
@@ -40,6 +43,8 @@ type reading struct {
 	// between is called between reads of the log. If it returns an error, the search ends.
 	between func(ctx context.Context) error
 
+	selector  *selector.Selector
+	doubts    selector.Notes
 	evaluator *where.Evaluator // nil without an expression and fields
 	overdue   func() error     // is called during expensive evaluations; an error ends the search
 
@@ -78,12 +83,11 @@ func (s *service) begin(w http.ResponseWriter, r *http.Request, c *call.Caller, 
 		leave()
 		return nil, err
 	}
-	match := read.withWhere(read.matcher(r.Context()))
-	read.search = &search.Search{Log: log, Match: match, Markers: q.markers, Heavy: s.Heavy}
+	read.search = &search.Search{Log: log, Match: read.matcher(), Markers: q.markers, Heavy: s.Heavy}
 	if q.committed && q.start != startLive { // a live search notes a transaction only if it stays open
 		read.search.Written = &search.Leaders{Topic: log.Topic, Image: log.Image, Send: log.Send}
 	}
-	read.search.Lookup = q.filter.Lookup(read.viewer.registry != nil && read.viewer.schemas)
+	read.search.Lookup = read.selector.Lookup()
 	read.search.Pause = func(ctx context.Context, paid int) error {
 		if _, err := bytes.Spend(ctx, int64(paid)); err != nil {
 			return err
@@ -110,44 +114,47 @@ func (s *service) viewer(c *call.Caller, topic *image.Topic, format string, limi
 	return v
 }
 
-// matcher returns the record filter, or nil if the query has no filters. Keys and values that have a schema are matched
-// in decoded form.
-func (r *reading) matcher(ctx context.Context) func(*kgo.Record) bool {
-	if !r.filters() {
+// compile sets r.selector and r.evaluator. limits are those of the expression.
+func (r *reading) compile(ctx context.Context, limits *where.Limits) (err error) {
+	criteria := selector.Criteria{
+		Filter: r.filter, Where: r.where, Fields: r.fields, Decoding: r.decoding, KeyEncoding: r.keys,
+	}
+	decodes := r.viewer.registry != nil && r.viewer.schemas
+	if !decodes {
+		criteria.Decoding = selector.DecodeNone
+	}
+	ctx = schema.WithBudget(ctx, r.viewer.budget)
+	options := selector.Options{Notes: &r.doubts, Options: where.Options{Topic: r.topic.Name, Limits: limits}}
+	options.Decode = func(_ string, frame schema.Frame) (schema.Decoded, error) {
+		if !decodes {
+			return schema.Decoded{}, errors.New("it appears to have a schema id, but the topic has no schema registry")
+		}
+		return r.viewer.decodePermitted(ctx, frame)
+	}
+	if r.decoding.Demanded() {
+		options.Undecodable = func(err error) error { return err }
+	}
+	r.selector, err = selector.New(criteria, options)
+	if syntax, found := errors.AsType[*where.SyntaxError](err); found && strings.HasPrefix(err.Error(), "where") {
+		err = fmt.Errorf("%w\n%s", err, syntax.Excerpt)
+	}
+	if err != nil {
+		return call.Reject(http.StatusBadRequest, "%w", err)
+	}
+	r.evaluator = r.selector.Evaluator()
+	return nil
+}
+
+// matcher returns the search's filter, or nil if it takes all records.
+func (r *reading) matcher() func(*kgo.Record) bool {
+	if !r.filters() && r.evaluator == nil {
 		return nil
 	}
-	if r.viewer.registry == nil || !r.viewer.schemas {
-		return r.filter.Matches
-	}
-	noted := false
-	readable := func(data, header []byte, filtered bool) []byte {
-		frame, framed := schema.Unframe(data, header)
-		if !framed || !filtered {
-			return data
+	return func(record *kgo.Record) (matches bool) {
+		if r.search.MatchErr == nil {
+			matches, r.search.MatchErr = r.selector.Match(record)
 		}
-		decoded, err := r.viewer.decodeFrame(ctx, &frame)
-		if err == nil {
-			return decoded.JSON
-		}
-		if errors.Is(err, schema.ErrBusy) { // fail, because matching the raw bytes could be wrong
-			r.search.MatchErr = err
-		} else if !noted {
-			noted = true
-			r.notes = append(r.notes, "Filters were applied to the raw bytes of records that could not be "+
-				"decoded: "+err.Error()+".")
-		}
-		return data
-	}
-	var seen kgo.Record
-	return func(record *kgo.Record) bool {
-		if !r.filter.Window.Contains(record.Timestamp.UnixMilli()) { // check the time first, because decoding is expensive
-			return false
-		}
-		seen.Key = readable(record.Key, schema.Header(record, schema.KeyHeader),
-			r.filter.Key != nil || r.filter.ExactKey != nil)
-		seen.Value = readable(record.Value, schema.Header(record, schema.ValueHeader), r.filter.Value != nil)
-		seen.Headers, seen.Timestamp = record.Headers, record.Timestamp
-		return r.filter.Matches(&seen)
+		return matches
 	}
 }
 
@@ -196,6 +203,9 @@ func (r *reading) cursorOf(spans []search.Span, last bool) string {
 
 func (r *reading) takeNotes() []string {
 	notes := append(r.search.TakeNotes(), r.notes...)
+	for _, note := range r.doubts.Take() {
+		notes = append(notes, strings.ToUpper(note[:1])+note[1:]+".")
+	}
 	r.notes = nil
 	return notes
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/firnlog/firn/admin/search"
 	"github.com/firnlog/firn/internal/network"
 	"github.com/firnlog/firn/internal/schema"
+	"github.com/firnlog/firn/metastore/image"
 )
 
 func TestFiltersAndRowsSeeWhatASchemaMakesOfAValue(t *testing.T) {
@@ -31,7 +32,11 @@ func TestFiltersAndRowsSeeWhatASchemaMakesOfAValue(t *testing.T) {
 	r := &reading{query: q, search: &search.Search{}, viewer: viewer{
 		registry: schema.New(schema.NewClient(network.TCP(), schema.Config{URLs: []string{registry.URL}}, schema.Access{})), schemas: true, limit: rowBytes,
 	}}
-	matches := r.matcher(t.Context())
+	r.topic = &image.Topic{Name: "flights"}
+	if err := r.compile(t.Context(), nil); err != nil {
+		t.Fatal(err)
+	}
+	matches := r.matcher()
 	late, early, unknown := []byte{0, 0, 0, 0, 1, 42}, []byte{0, 0, 0, 0, 1, 1}, []byte{0, 0, 0, 0, 2, 42}
 	if !matches(&kgo.Record{Value: late}) || matches(&kgo.Record{Value: early}) || len(r.takeNotes()) > 0 {
 		t.Error("the filter does not see the decoded value")

@@ -48,10 +48,14 @@ func TestASchemaNeedsReadOnATopicOfItsSubjects(t *testing.T) {
 		c := call.NewCaller(call.Caller{}.Who, rules, "", nil)
 		c.Who.Principal = user
 		r := &reading{query: q, search: &search.Search{}, viewer: s.viewer(c, &image.Topic{Name: "own"}, "", rowBytes)}
+		r.topic = &image.Topic{Name: "own"}
+		if err := r.compile(t.Context(), nil); err != nil {
+			t.Fatal(err)
+		}
 		for id := byte(1); id <= 5; id++ {
 			value, visible := []byte{0, 0, 0, 0, id, 42}, id <= lastVisible
 			shown := fmt.Sprint(r.viewer.content(t.Context(), value))
-			if strings.Contains(shown, "salary") != visible || r.matcher(t.Context())(&kgo.Record{Value: value}) != visible {
+			if strings.Contains(shown, "salary") != visible || r.matcher()(&kgo.Record{Value: value}) != visible {
 				t.Errorf("%s, subject %s: %s", user, subjects[id], shown)
 			}
 		}

@@ -5,11 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/firnlog/firn/broker/record"
+	"github.com/firnlog/firn/broker/record/selector"
 )
 
 const (
@@ -84,7 +84,8 @@ func (s *Search) walkBatch(batch record.Batch, span Span, visit visitor) (next i
 			return w.records.Offset(), false, fmt.Errorf("the record has %d headers, but a search supports at most %d: start "+
 				"after this record", count, maxHeaders)
 		}
-		current := w.take()
+		current := &w.current
+		selector.Load(current, &w.records)
 		s.progress.At = w.records.Timestamp()
 		const effort = 32 // fixed cost of a record, in bytes
 		if w.unyielded += effort + len(current.Key) + len(current.Value); w.unyielded > yieldBytes {
@@ -116,23 +117,6 @@ func (w *walker) begin(batch record.Batch, partition int32) {
 			Transactional: batch.IsTransactional(), Control: batch.IsControl(),
 		}),
 	}
-}
-
-// take fills w.current from the iterator's current record and returns it. The key and values are not copied.
-func (w *walker) take() *kgo.Record {
-	from, to := w.records.Record(), &w.current
-	to.Offset, to.Timestamp = w.records.Offset(), time.UnixMilli(w.records.Timestamp())
-	to.Key, to.Value = from.Key, from.Value
-	to.Headers = slices.Grow(to.Headers[:0], from.HeaderCount())
-	for key, value := range from.Headers() {
-		to.Headers = to.Headers[:len(to.Headers)+1]
-		header := &to.Headers[len(to.Headers)-1]
-		if header.Key != string(key) { // avoid an allocation: the key is usually the same as in the previous record
-			header.Key = string(key)
-		}
-		header.Value = value
-	}
-	return to
 }
 
 func clone(from *kgo.Record) *kgo.Record {

@@ -53,6 +53,7 @@ var imports = []importRow{
 	{packages: "metastore", may: "metastore/..."},
 
 	{packages: "broker/record", never: "net os " + modulePath + "/internal/network"},
+	{packages: "broker/record/selector", may: "broker/record", never: pebbleAndRaft + " " + buckets + " net os"},
 	{packages: "broker/wire", may: "broker/record", never: "net/http os"},
 	{packages: "broker/storage", may: "broker/record", never: pebbleAndRaft + " " + buckets + " net os"},
 	{packages: "broker/auth/acl", may: "broker/auth/audit metastore/image", testsMay: "broker/api/apitest", never: pebbleAndRaft + " os time"},
@@ -108,10 +109,10 @@ var imports = []importRow{
 	{packages: "admin/console/typegen", may: "admin/view/syntax"},
 	{packages: "admin/view/syntax", never: "net"},
 	{packages: "admin/view", never: "net net/http os"},
-	{packages: "admin/search", may: "broker/record metastore/image metastore/command", never: pebbleAndRaft + " net os"},
+	{packages: "admin/search", may: "broker/record/... metastore/image metastore/command", never: pebbleAndRaft + " net os"},
 	{
 		packages: "admin/messages",
-		may: "admin/call admin/view broker/auth/acl broker/record admin/search metastore/image " +
+		may: "admin/call admin/view broker/auth/acl broker/record/... admin/search metastore/image " +
 			"metastore/command tiering/manifest",
 		never: pebbleAndRaft + " os",
 	},
@@ -194,7 +195,7 @@ var imports = []importRow{
 		may: "table/columns table/datafile table/iceberg table/parquetfile table/spill tiering/objectstore",
 	},
 	{
-		packages: "table/...", may: "table/... broker/record tiering/bulk tiering/objectstore tiering/segment",
+		packages: "table/...", may: "table/... broker/record/... tiering/bulk tiering/objectstore tiering/segment",
 		testsMay: "integration/bench/bare",
 		never:    pebbleAndRaft + " " + buckets + " github.com/parquet-go net os",
 	},
@@ -313,8 +314,14 @@ var imports = []importRow{
 	{packages: "cmd/firn/group", may: "cmd/firn/cli cmd/firn/topic"},
 	{packages: "cmd/firn/produce", may: "cmd/firn/cli"},
 	{
+		packages: "cmd/firn/reader",
+		may: "cmd/firn/cli cmd/firn/httpapi admin/view broker/record/selector metastore/command table/source " +
+			"tiering/checkpoint tiering/bulk tiering/objectstore tiering/objectstore/open",
+		never: pebbleAndRaft + " " + buckets,
+	},
+	{
 		packages: "cmd/firn/consume",
-		may:      "cmd/firn/cli admin/view metastore/command tiering/checkpoint tiering/bulk tiering/objectstore tiering/objectstore/open",
+		may:      "cmd/firn/cli cmd/firn/reader admin/view broker/record/selector metastore/command tiering/checkpoint tiering/bulk tiering/objectstore tiering/objectstore/open",
 		testsMay: ".", // they read what a node has uploaded
 		never:    pebbleAndRaft + " " + buckets,
 	},
@@ -332,9 +339,9 @@ var imports = []importRow{
 	},
 	{
 		packages: "cmd/firn/replay",
-		may: "broker/record table/export cmd/firn/cli cmd/firn/consume cmd/firn/export cmd/firn/importer " +
+		may: "broker/record/... table/export cmd/firn/cli cmd/firn/reader cmd/firn/export cmd/firn/importer " +
 			"cmd/firn/group cmd/firn/produce cmd/firn/topic table/spill",
-		testsMay: ". firntest cmd/firn/schemas",
+		testsMay: ". firntest cmd/firn/schemas cmd/firn/consume",
 	},
 	{packages: "cmd/firn/reassign", may: "cmd/firn/cli cluster/balance/..."},
 	{packages: "cmd/firn/broker", may: "admin/view cmd/firn/cli cmd/firn/reassign cmd/firn/topic cluster/balance"},

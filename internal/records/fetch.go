@@ -15,6 +15,8 @@ import (
 const (
 	// fetchBytes is the size limit of a fetch. The broker still returns a first batch that is larger.
 	fetchBytes = 1 << 20
+	// decodedBytes limits the memory of the records of a fetch. Commands scan several partitions at a time.
+	decodedBytes = 8 << 20
 	// firstScanBytes is the size of the first fetch of ScanLeader, whose caller often needs only a few records.
 	firstScanBytes = 32 << 10
 	// fetchWait is the maximum wait time of a Fetch request.
@@ -79,7 +81,7 @@ func fetchFromLeader(ctx context.Context, client *kgo.Client, topic kadm.TopicDe
 	if err := kerr.ErrorForCode(answer.ErrorCode); err != nil {
 		return fetched, 0, err
 	}
-	fetched, next = kgo.ProcessFetchPartition(options, answer, kgo.DefaultDecompressor(), nil)
+	fetched, next = NewBudget(decodedBytes).Process(options, answer)
 	return fetched, next, fetched.Err
 }
 

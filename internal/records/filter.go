@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/firnlog/firn/internal/jsonscan"
 )
 
 // Filter selects records: all of its conditions must hold.
@@ -50,18 +52,43 @@ func ParseHeaderFilter(text string) (HeaderFilter, error) {
 	return filter, err
 }
 
-// Matches reports whether the filter selects a record. A null key or value matches no pattern.
-func (f *Filter) Matches(record *kgo.Record) bool {
+// IsKey reports whether a key passes ExactKey.
+func (f *Filter) IsKey(key []byte) bool {
+	return f.ExactKey == nil || key != nil && bytes.Equal(key, f.ExactKey)
+}
+
+// MatchesKey reports whether a key passes the pattern Key.
+func (f *Filter) MatchesKey(key []byte) bool { return f.Key == nil || matchesText(f.Key, key) }
+
+// MatchesValue reports whether a value passes the pattern Value.
+func (f *Filter) MatchesValue(value []byte) bool {
+	return f.Value == nil || matchesText(f.Value, value)
+}
+
+// matchesText reports whether data matches a pattern, which null never does. JSON can spell a character in several
+// ways, so it also matches in its shortest spelling, and without any escapes.
+func matchesText(pattern *regexp.Regexp, data []byte) bool {
+	if data == nil {
+		return false
+	}
+	if pattern.Match(data) {
+		return true
+	}
+	if bytes.IndexByte(data, '\\') < 0 || !jsonscan.Valid(data) {
+		return false
+	}
+	// Each step that replaces an escape shortens the text.
+	shortest := unescapeJSON(data, true)
+	if len(shortest) < len(data) && pattern.Match(shortest) {
+		return true
+	}
+	plain := unescapeJSON(data, false)
+	return len(plain) < len(shortest) && pattern.Match(plain)
+}
+
+// MatchesTimeAndHeaders reports whether a record passes all conditions but those for its key and value.
+func (f *Filter) MatchesTimeAndHeaders(record *kgo.Record) bool {
 	if !f.Window.Contains(record.Timestamp.UnixMilli()) {
-		return false
-	}
-	if f.ExactKey != nil && (record.Key == nil || !bytes.Equal(record.Key, f.ExactKey)) {
-		return false
-	}
-	if f.Key != nil && (record.Key == nil || !f.Key.Match(record.Key)) {
-		return false
-	}
-	if f.Value != nil && (record.Value == nil || !f.Value.Match(record.Value)) {
 		return false
 	}
 	for _, wanted := range f.Headers {
@@ -79,12 +106,9 @@ func (f *Filter) Matches(record *kgo.Record) bool {
 	return true
 }
 
-// ReadsContent reports whether the filter looks at keys or values, so that it matters whether they are decoded.
-func (f *Filter) ReadsContent() bool { return f.Key != nil || f.ExactKey != nil || f.Value != nil }
-
 func (h HeaderFilter) among(headers []kgo.RecordHeader) bool {
 	for _, header := range headers {
-		if header.Key == h.Key && (h.Value == nil || header.Value != nil && h.Value.Match(header.Value)) {
+		if header.Key == h.Key && (h.Value == nil || matchesText(h.Value, header.Value)) {
 			return true
 		}
 	}

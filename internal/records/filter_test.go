@@ -15,7 +15,7 @@ func TestExactHeadersMatchWholeValues(t *testing.T) {
 	} {
 		header, err := ParseExactHeader(text)
 		filter := Filter{ExactHeaders: []kgo.RecordHeader{header}}
-		if err != nil || filter.Matches(record) != want {
+		if err != nil || filter.MatchesTimeAndHeaders(record) != want {
 			t.Errorf("%s: want %t; error %v", text, want, err)
 		}
 	}

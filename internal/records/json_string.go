@@ -10,13 +10,16 @@ import (
 
 // unquote returns the content of a valid JSON string, which may alias it and is never nil. Unlike encoding/json, it
 // keeps bytes that are not UTF-8.
-func unquote(raw []byte) []byte {
-	const unitEscape = len(`\u0000`)
+func unquote(raw []byte) []byte { return unescapeJSON(raw[1:len(raw)-1:len(raw)-1], false) }
+
+// unescapeJSON replaces the escapes in a part of valid JSON with their characters. With keepRequired, it keeps those
+// that JSON cannot do without.
+func unescapeJSON(rest []byte, keepRequired bool) []byte {
+	const unitEscape, escapes, escaped = len(`\u0000`), `"\/bfnrt`, "\"\\/\b\f\n\r\t"
 	unitOf := func(escape []byte) rune {
 		unit, _ := strconv.ParseUint(string(escape[2:unitEscape]), 16, 16) // already validated
 		return rune(unit)
 	}
-	rest := raw[1 : len(raw)-1 : len(raw)-1]
 	at := bytes.IndexByte(rest, '\\')
 	if at < 0 {
 		return rest
@@ -24,13 +27,17 @@ func unquote(raw []byte) []byte {
 	plain := make([]byte, 0, len(rest))
 	for ; at >= 0; at = bytes.IndexByte(rest, '\\') {
 		plain, rest = append(plain, rest[:at]...), rest[at:]
-		if short := strings.IndexByte(`"\/bfnrt`, rest[1]); short >= 0 {
-			plain, rest = append(plain, "\"\\/\b\f\n\r\t"[short]), rest[2:]
-			continue
+		var letter rune
+		if short := strings.IndexByte(escapes, rest[1]); short >= 0 {
+			letter, rest = rune(escaped[short]), rest[2:]
+		} else {
+			letter, rest = unitOf(rest), rest[unitEscape:]
 		}
-		letter := unitOf(rest)
-		if rest = rest[unitEscape:]; utf16.IsSurrogate(letter) && bytes.HasPrefix(rest, []byte(`\u`)) {
+		if utf16.IsSurrogate(letter) && bytes.HasPrefix(rest, []byte(`\u`)) {
 			letter, rest = utf16.DecodeRune(letter, unitOf(rest)), rest[unitEscape:]
+		}
+		if short := strings.IndexRune(escaped, letter); keepRequired && short >= 0 && letter != '/' {
+			plain, letter = append(plain, '\\'), rune(escapes[short])
 		}
 		plain = utf8.AppendRune(plain, letter)
 	}

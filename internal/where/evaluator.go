@@ -19,6 +19,10 @@ type Options struct {
 	Decode func(topic string, frame schema.Frame) (schema.Decoded, error)
 	// Topic is record.topic, for records whose Topic field is not set.
 	Topic string
+	// StoredKeys and StoredValues turn off the decoding of schema ids, unless a field within that part is named.
+	StoredKeys, StoredValues bool
+	// NumericKeys makes record.key a number, where it is otherwise text.
+	NumericKeys bool
 	// Limits is set in a broker.
 	Limits *Limits
 }
@@ -161,8 +165,8 @@ func (e *Evaluator) countFault() error {
 	return nil
 }
 
-// endsEvaluation reports whether a decoding error says nothing about the record.
-func endsEvaluation(err error) bool {
+// EndsEvaluation reports whether a decoding error says nothing about the record.
+func EndsEvaluation(err error) bool {
 	return errors.Is(err, schema.ErrUnavailable) || errors.Is(err, schema.ErrBusy) || errors.Is(err, context.Canceled) ||
 		errors.Is(err, context.DeadlineExceeded)
 }

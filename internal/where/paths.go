@@ -213,8 +213,11 @@ func (e *Evaluator) load(d *document) {
 		d.stored = e.record.Key
 	}
 	frame, framed := schema.Unframe(d.stored, schema.Header(e.record, d.header))
+	if len(d.children) == 0 && (d == &e.key && e.options.StoredKeys || d == &e.value && e.options.StoredValues) {
+		framed = false
+	}
 	text := d.stored
-	if d.framed = framed; framed {
+	if d.framed = framed || d == &e.key && e.options.NumericKeys; framed {
 		text, d.err = e.decode(d.name, frame)
 	}
 	if d.raw = bytes.TrimSpace(text); e.scan(&d.node) || d.stored == nil {
@@ -237,7 +240,7 @@ func (e *Evaluator) decode(name string, frame schema.Frame) ([]byte, error) {
 		e.spend(0, int64(len(decoded.JSON)))
 		return decoded.JSON, nil
 	}
-	if err = fmt.Errorf("the %s cannot be decoded: %w", name, err); endsEvaluation(err) {
+	if err = fmt.Errorf("the %s cannot be decoded: %w", name, err); EndsEvaluation(err) {
 		e.fatal = cmp.Or(e.fatal, err)
 	}
 	reason, _, _ := strings.Cut(err.Error(), " near `") // jsonscan.Fault quotes the data

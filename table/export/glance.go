@@ -74,7 +74,7 @@ func (e *Export) glanceAt(ctx context.Context, plan *Plan, ranges []Range) ([]gl
 	return glances, group.Wait()
 }
 
-func (g *glance) read(ctx context.Context, source Source, chosen *selector, maxRecords, maxBytes int) error {
+func (g *glance) read(ctx context.Context, source Source, chosen *rowFilter, maxRecords, maxBytes int) error {
 	var it record.Iterator
 	window := g.plan.Layout.Window
 	_, err := readPastGaps(ctx, source, Reading{g.Range, true}, func(batch record.Batch, wanted Range) error {

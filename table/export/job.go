@@ -40,7 +40,7 @@ type job struct {
 	later      laterDays
 	byFields   fieldPartitions // its Partitioner is nil unless the table is partitioned by fields
 	decoder    upsert.Decoder  // nil if values are used as they are
-	selector   *selector
+	selector   *rowFilter
 	divert     func(*columns.Record) error // if set, records are passed to divert instead of being converted to rows
 
 	at   Range

@@ -124,7 +124,7 @@ type writing struct {
 	schemas *typed.Schemas
 	jobs    *semaphore.Weighted
 
-	newSelector func() (*selector, error)
+	newSelector func() (*rowFilter, error)
 
 	mu   sync.Mutex // guards the field below
 	idle []*job

@@ -5,11 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"sync"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/firnlog/firn/broker/record"
+	"github.com/firnlog/firn/broker/record/selector"
 	"github.com/firnlog/firn/internal/schema"
 	"github.com/firnlog/firn/internal/where"
 )
@@ -46,16 +46,15 @@ func (p *Plan) acceptsWhere(l Layout) error {
 	}
 }
 
-// selector applies Layout.Where to stored records, so it also sees excluded fields. A nil selector selects all records.
-type selector struct {
-	*where.Evaluator
-	tally  *where.Tally
+// rowFilter applies Layout.Where to stored records, so it also sees excluded fields. If it is nil, it selects them all.
+type rowFilter struct {
+	*selector.Selector
 	record kgo.Record
 }
 
-// selectors returns a constructor of selectors, one for each goroutine. They share a schema registry, which is opened
-// at the first record that needs it.
-func (e *Export) selectors(ctx context.Context, l Layout, tally *where.Tally) func() (*selector, error) {
+// selectors returns a constructor of filters, one for each goroutine. They share a schema registry, which is opened at
+// the first record that needs it.
+func (e *Export) selectors(ctx context.Context, l Layout, tally *where.Tally) func() (*rowFilter, error) {
 	open := sync.OnceValues(func() (*schema.Registry, error) {
 		if e.Schemas == nil {
 			return nil, errors.New("there is no schema registry")
@@ -63,38 +62,34 @@ func (e *Export) selectors(ctx context.Context, l Layout, tally *where.Tally) fu
 		source, err := e.Schemas(ctx, l)
 		return schema.New(source), err
 	})
-	options := where.Options{Decode: func(_ string, frame schema.Frame) (schema.Decoded, error) {
+	options := selector.Options{Strict: !e.Filtering.SkipErrors, Tally: tally}
+	options.Decode = func(_ string, frame schema.Frame) (schema.Decoded, error) {
 		registry, err := open()
 		if err != nil { // never skip such records: the next run may find the registry
 			return schema.Decoded{}, fmt.Errorf("%w: %w", schema.ErrUnavailable, err)
 		}
 		return registry.Decode(ctx, frame)
-	}}
+	}
 	if !e.Filtering.Unlimited {
 		options.Limits = &where.Limits{Keep: func(int64) error { return nil }, Pause: ctx.Err}
 	}
-	return func() (*selector, error) {
+	return func() (*rowFilter, error) {
 		if l.Where == "" {
 			return nil, nil
 		}
-		s := &selector{Evaluator: where.New(options), tally: tally}
-		s.SetStrict(!e.Filtering.SkipErrors)
-		return s, s.SetExpression(l.Where)
+		s, err := selector.New(selector.Criteria{Where: l.Where}, options)
+		return &rowFilter{Selector: s}, err
 	}
 }
 
 // selects reports whether the iterator's current record belongs in the table.
-func (s *selector) selects(topic string, partition int32, it *record.Iterator) (bool, error) {
+func (s *rowFilter) selects(topic string, partition int32, it *record.Iterator) (bool, error) {
 	if s == nil {
 		return true, nil
 	}
-	r, read := &s.record, it.Record()
-	r.Topic, r.Partition, r.Offset, r.Timestamp = topic, partition, it.Offset(), time.UnixMilli(it.Timestamp())
-	r.Key, r.Value, r.Headers = read.Key, read.Value, r.Headers[:0]
-	for key, value := range read.Headers() {
-		r.Headers = append(r.Headers, kgo.RecordHeader{Key: string(key), Value: value})
-	}
-	return s.MatchInto(s.tally, r)
+	s.record.Topic, s.record.Partition = topic, partition
+	selector.Load(&s.record, it)
+	return s.Match(&s.record)
 }
 
 // renamedRecords is the number of records from which a later plan fails if none of them has a field.
@@ -121,7 +116,8 @@ func (e *Export) testWhere(ctx context.Context, plan *Plan, ranges []Range) erro
 				return err
 			}
 		}
-		if s.Tested() || later && s.Counts().Records >= renamedRecords && s.CheckFields() == nil {
+		met := s.Evaluator()
+		if met.Tested() || later && met.Counts().Records >= renamedRecords && met.CheckFields() == nil {
 			return errEnough
 		}
 		return it.Err()
@@ -135,10 +131,10 @@ func (e *Export) testWhere(ctx context.Context, plan *Plan, ranges []Range) erro
 	case err != nil:
 		return err
 	}
-	if err = s.CheckFields(); err == nil || !later {
+	if err = s.Evaluator().CheckFields(); err == nil || !later {
 		return err
 	}
-	return plan.renamedField(err, s.Counts())
+	return plan.renamedField(err, s.Evaluator().Counts())
 }
 
 // renamedField returns the error of a later plan whose records all lack a field, or nil if that may be chance.

@@ -1,10 +1,9 @@
 package cli
 
 import (
-	"errors"
-	"fmt"
+	"github.com/spf13/cobra"
 
-	"github.com/firnlog/firn/internal/schema"
+	"github.com/firnlog/firn/internal/records"
 )
 
 // The help texts of the flags for expressions.
@@ -14,11 +13,9 @@ const (
 	SkipWhereErrorsHelp = "leave out the records that --where cannot evaluate or decode, instead of stopping"
 )
 
-// WhereRegistryError converts the error of RegistryFlag.Open for an expression. If there is no registry, the record is
-// undecodable. Any other failure stops the command.
-func WhereRegistryError(err error) error {
-	if errors.Is(err, ErrNoRegistry) {
-		return errors.New("it appears to have a schema id, but no schema registry is known: use --registry URL")
-	}
-	return fmt.Errorf("%w: %w", schema.ErrUnavailable, err)
+// AddKeyEncodingFlag adds --key-encoding, whose value is a records.KeyEncoding.
+func AddKeyEncodingFlag(cmd *cobra.Command, value *string) {
+	cmd.Flags().StringVar(value, "key-encoding", string(records.KeyText),
+		"`ENCODING` of keys: text, hex, base64, or as in Kafka's serializers short, int, long, float or double")
+	CompleteFlag(cmd, "key-encoding", records.KeyEncodings()...)
 }

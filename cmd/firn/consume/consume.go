@@ -11,7 +11,9 @@ import (
 	"github.com/spf13/pflag"
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/firnlog/firn/broker/record/selector"
 	"github.com/firnlog/firn/cmd/firn/cli"
+	"github.com/firnlog/firn/cmd/firn/reader"
 	"github.com/firnlog/firn/internal/records"
 )
 
@@ -26,7 +28,7 @@ type Request struct {
 	Isolation     cli.IsolationFlag
 	control       bool
 	rack          string
-	filters       FilterFlags
+	filters       reader.FilterFlags
 
 	format     string
 	keys       bool
@@ -37,13 +39,13 @@ type Request struct {
 	NoProgress bool
 
 	membershipFlags
-	bucket bucketFlags
-	decode decodeFlags
-	query  queryFlags
+	bucket   bucketFlags
+	registry *cli.RegistryFlag
+	query    queryFlags
 
 	Choice  topicChoice
 	Offsets records.OffsetRange
-	filter  records.Filter
+	filter  selector.Criteria
 	decoder *decoder
 	// Held has the partitions whose spans an open transaction has cut short. Spans sets it.
 	Held records.Held
@@ -86,8 +88,8 @@ func Command() *cobra.Command {
 			"  firn consume flights -o -10 --follow\n" +
 			"  firn consume flights --since 2013-01-13 --until 24h -f '%d{go#DateTime#} %k %v\\n'\n" +
 			"  firn consume flights -f json --filter-key ^N14\n" +
-			"  firn consume flights --where 'origin == \"JFK\" && dep_delay > 60' --count\n" +
-			"  firn consume flights --key N14228 --fields record.time,origin,dest -f csv\n" +
+			"  firn consume flights --where 'from == \"JFK\" && departure_delay_min > 60' --count\n" +
+			"  firn consume flights --key N14228 --fields record.time,from,to -f csv\n" +
 			"  firn consume orders --decode | jq .total\n" +
 			"  firn consume flights weather --group billing --follow\n" +
 			"  firn consume jobs --share workers --follow\n" +
@@ -99,7 +101,7 @@ func Command() *cobra.Command {
 	request.addPrintingFlags(cmd.Flags())
 	request.membershipFlags.addFlags(cmd)
 	request.bucket.addFlags(cmd)
-	request.decode.addFlags(cmd)
+	request.addFilterFlags(cmd)
 	request.query.addFlags(cmd.Flags())
 	cmd.ValidArgsFunction = cli.CompleteTopics(brokers, 0)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -136,7 +138,12 @@ func (c *Request) addReadingFlags(flags *pflag.FlagSet) {
 	c.Isolation.AddFlag(flags)
 	flags.BoolVar(&c.control, "print-control-records", false, "also print transaction markers")
 	flags.StringVar(&c.rack, "rack", "", "fetch from replicas in this rack, if there are any")
-	c.filters.Add(flags)
+}
+
+func (c *Request) addFilterFlags(cmd *cobra.Command) {
+	c.filters.Add(cmd, "decode Avro, Protobuf and JSON Schema to JSON: all, key, value, none, or auto (for filters, and\n"+
+		"for text on a terminal)")
+	c.registry = cli.AddRegistryFlag(cmd)
 }
 
 func (c *Request) addPrintingFlags(flags *pflag.FlagSet) {
@@ -186,7 +193,7 @@ func (c *Request) check(cmd *cobra.Command, args []string) (records.Output, erro
 	if err = c.checkMembership(cmd.Flags().Changed); err != nil {
 		return nil, err
 	}
-	if c.filter, err = c.filters.Filter(time.Now(), cmd.ErrOrStderr()); err != nil {
+	if c.filter, err = c.filters.Criteria(time.Now(), cmd.ErrOrStderr()); err != nil {
 		return nil, err
 	}
 	if err = c.checkQuery(cmd); err != nil {

@@ -7,44 +7,23 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
-	"strings"
 	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/firnlog/firn/broker/record/selector"
 	"github.com/firnlog/firn/cmd/firn/cli"
 	"github.com/firnlog/firn/internal/records"
 	"github.com/firnlog/firn/internal/schema"
 )
 
-// The values of --decode.
-const (
-	decodeAuto  = "auto"
-	decodeAll   = "all"
-	decodeKey   = "key"
-	decodeValue = "value"
-	decodeNone  = "none"
-)
-
 const decodeHelp = "Keys and values with a schema id are decoded to JSON when text goes to a terminal, using the\n" +
 	"cluster's own schema registry unless another is named. Pipes, files and other formats get the stored\n" +
-	"bytes unless you add --decode, --registry or --where. Filters see what is printed. With --decode,\n" +
-	"an unavailable registry stops the command, and data that cannot be decoded is printed as stored and\n" +
-	"makes the exit status 1.\n\n"
-
-type decodeFlags struct {
-	mode     string
-	registry *cli.RegistryFlag
-}
-
-func (f *decodeFlags) addFlags(cmd *cobra.Command) {
-	cmd.Flags().StringVar(&f.mode, "decode", decodeAuto,
-		"decode Avro, Protobuf and JSON Schema to JSON: all, key, value, none, or auto (text on a terminal)")
-	cmd.Flags().Lookup("decode").NoOptDefVal = decodeAll
-	f.registry = cli.AddRegistryFlag(cmd)
-}
+	"bytes unless you add --decode, --registry or --where. With --decode, an unavailable registry stops the\n" +
+	"command, and data that cannot be decoded is printed as stored and makes the exit status 1. Filters see\n" +
+	"the JSON, unless you add --decode=none. --key-encoding applies to filters, and to all output but JSON\n" +
+	"records. Control characters are escaped on a terminal.\n\n"
 
 // decoder converts keys and values that have a schema id to JSON. A nil *decoder leaves records unchanged.
 type decoder struct {
@@ -72,21 +51,17 @@ type decodedField struct {
 // newDecoder validates the decoding flags and returns a decoder, or nil if it would neither decode nor suggest
 // --decode. It opens no connection.
 func (c *Request) newDecoder(cmd *cobra.Command, terminal bool) (*decoder, error) {
-	mode, registry, isText := c.decode.mode, c.decode.registry, c.format == records.FormatText
+	mode, registry, isText := c.filter.Decoding, c.registry, c.format == records.FormatText
 	if registry.URL != "" && !cmd.Flags().Changed("decode") {
-		mode = decodeAll
+		mode = selector.DecodeAll
 	}
 	noRegistry := c.bucket.noBroker && !registry.Named()
-	implied := mode == decodeAuto && c.query.evaluator != nil && !noRegistry && !c.metaOnly
+	implied := mode == selector.DecodeAuto && c.query.evaluator != nil && !noRegistry && !c.metaOnly
 	if implied {
-		mode = decodeAll
+		mode = selector.DecodeAll
 	}
-	switch modes := []string{decodeAll, decodeKey, decodeValue, decodeNone, decodeAuto}; {
-	case !slices.Contains(modes, mode):
-		return nil, fmt.Errorf("unknown --decode=%s: use one of %s", mode, strings.Join(modes, ", "))
-	case mode == decodeNone, mode == decodeAuto && (!isText || c.metaOnly || c.bucket.wanted()):
-		return nil, nil
-	case c.query.replacesOutput() && !c.filter.ReadsContent():
+	switch {
+	case mode == selector.DecodeNone, mode == selector.DecodeAuto && (!isText || c.metaOnly || c.bucket.wanted()):
 		return nil, nil
 	case c.metaOnly:
 		return nil, errors.New("--meta-only cannot be combined with --decode or --registry")
@@ -96,15 +71,15 @@ func (c *Request) newDecoder(cmd *cobra.Command, terminal bool) (*decoder, error
 	return &decoder{
 		ctx: cmd.Context(), notes: cmd.ErrOrStderr(),
 		open:     func() (*schema.Client, error) { return registry.Open(cmd.Context(), nil) },
-		keys:     decodedField{name: "key", header: schema.KeyHeader, wanted: mode != decodeValue && c.usesKeys()},
-		values:   decodedField{name: "value", header: schema.ValueHeader, wanted: mode != decodeKey},
-		required: mode != decodeAuto, implied: implied, suggestOnly: mode == decodeAuto && !terminal,
+		keys:     decodedField{name: "key", header: schema.KeyHeader, wanted: c.filter.DecodesKeys() && c.usesKeys()},
+		values:   decodedField{name: "value", header: schema.ValueHeader, wanted: c.filter.DecodesValues()},
+		required: mode != selector.DecodeAuto, implied: implied, suggestOnly: mode == selector.DecodeAuto && !terminal,
 	}, nil
 }
 
-// usesKeys reports whether keys are printed or filtered.
+// usesKeys reports whether keys are printed.
 func (c *Request) usesKeys() bool {
-	return c.format != records.FormatText || c.keys || c.separator != "" || c.filter.Key != nil || c.filter.ExactKey != nil
+	return c.format != records.FormatText || c.keys || c.separator != ""
 }
 
 // apply returns the record with its key and value decoded to JSON, where applicable. It does not modify its argument.
@@ -135,7 +110,7 @@ func (d *decoder) field(f *decodedField, record *kgo.Record, data []byte) ([]byt
 		return data, nil, nil
 	}
 	frame, framed := schema.Unframe(data, schema.Header(record, f.header))
-	if !framed || record.Topic == "__consumer_offsets" || record.Topic == "__transaction_state" {
+	if !framed || selector.HasNoSchemas(record.Topic) {
 		return data, nil, nil
 	}
 	if err := d.connect(); err != nil || !f.wanted {
@@ -209,6 +184,13 @@ func (d *decoder) failed(err error) error {
 		cli.PrintError(d.ctx, d.notes, fmt.Errorf("%w; such data is printed as stored", err))
 	}
 	return nil
+}
+
+// countFailure counts a key or value that a filter could not decode. d may be nil.
+func (d *decoder) countFailure() {
+	if d != nil {
+		d.failures++
+	}
 }
 
 // result returns an error if decoding was requested explicitly and failed for any key or value.

@@ -9,6 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/firnlog/firn/broker/record/selector"
 )
 
 func TestOnlyTextOnATerminalIsDecodedWithoutAFlag(t *testing.T) {
@@ -43,10 +45,11 @@ func TestOnlyTextOnATerminalIsDecodedWithoutAFlag(t *testing.T) {
 		cmd.SetContext(t.Context())
 		cmd.SetErr(&notes)
 		request.addPrintingFlags(cmd.Flags())
-		request.decode.addFlags(cmd)
+		request.addFilterFlags(cmd)
 		if err := cmd.ParseFlags(strings.Fields(c.flags)); err != nil {
 			t.Fatal(err)
 		}
+		request.filter.Decoding = selector.Decoding(cmd.Flag("decode").Value.String())
 		d, err := request.newDecoder(cmd, c.terminal)
 		if err != nil {
 			t.Fatal(err)

@@ -3,11 +3,15 @@ package consume
 import (
 	"bytes"
 	"errors"
+	"regexp"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/firnlog/firn/broker/record/selector"
+	"github.com/firnlog/firn/internal/records"
 )
 
 // TestOnlyWhatWasPrintedIsToBeCommitted: records that are filtered out are done with, those behind the limit are not,
@@ -40,7 +44,8 @@ func TestOnlyWhatWasPrintedIsToBeCommitted(t *testing.T) {
 			r.forget("t", 17)
 			r.printed = make(map[string]map[int32]kgo.EpochOffset)
 			var err error
-			if r.filter, err = newFilter("", test.filter, nil); err != nil {
+			filter := records.Filter{Value: regexp.MustCompile(test.filter)}
+			if r.query.selector, err = selector.New(selector.Criteria{Filter: filter}, selector.Options{}); err != nil {
 				t.Fatal(err)
 			}
 			var out bytes.Buffer

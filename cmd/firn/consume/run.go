@@ -81,7 +81,7 @@ func (c *Request) run(cmd *cobra.Command, brokers *cli.BrokerFlag, output record
 
 // configure applies the request's filter and output options to r.
 func (c *Request) configure(r *Reading, cmd *cobra.Command, output records.Output) {
-	r.Output, r.filter, r.control, r.Isolation, r.decoder = output, c.filter, c.control, c.Isolation, c.decoder
+	r.Output, r.window, r.control, r.Isolation, r.decoder = output, c.filter.Window, c.control, c.Isolation, c.decoder
 	r.stderr, r.query, r.follows = cmd.ErrOrStderr(), c.query, c.Follow
 	if c.Follow && c.Isolation == cli.ReadCommitted {
 		r.held = &heldWatch{}
@@ -93,7 +93,7 @@ type Reading struct {
 	left      TopicSpans // the unread range of each unfinished partition
 	limit     int64      // the number of records left to print, or negative for no limit
 	Isolation cli.IsolationFlag
-	filter    records.Filter
+	window    records.Window
 	decoder   *decoder
 	control   bool // print control records, too
 	Output    records.Output
@@ -265,10 +265,10 @@ func (r *Reading) take(out io.Writer, fetched *kgo.FetchPartition, topic string)
 		}
 		next, epoch = record.Offset+1, record.LeaderEpoch
 		r.bytes += records.Size(record)
-		if record.Attrs.IsControl() && !r.control || !r.filter.Window.Contains(record.Timestamp.UnixMilli()) {
+		if record.Attrs.IsControl() && !r.control {
 			continue
 		}
-		record, err := r.choose(record)
+		record, err := r.query.choose(r.decoder, record)
 		if err != nil {
 			r.advance(topic, fetched.Partition, next-1)
 			return err

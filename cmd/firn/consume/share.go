@@ -166,10 +166,7 @@ func (m *shareMember) print(fetches kgo.Fetches) (printed []*kgo.Record, err err
 			if err = m.checkIsolation(fetched.Records[i]); err != nil {
 				return
 			}
-			if _, err = m.query.evaluator.Match(fetched.Records[i]); err != nil { // looks for the names in --fields
-				return
-			}
-			if decoded, err = m.decoder.apply(fetched.Records[i]); err != nil {
+			if decoded, err = m.query.choose(m.decoder, fetched.Records[i]); err != nil { // there are no filters
 				return
 			}
 			if line, err = m.render(line[:0], &fetched.FetchPartition, decoded); err == nil {

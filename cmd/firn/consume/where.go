@@ -3,14 +3,16 @@ package consume
 import (
 	"errors"
 	"fmt"
+	"io"
 	"strings"
-	"sync"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/firnlog/firn/broker/record/selector"
 	"github.com/firnlog/firn/cmd/firn/cli"
+	"github.com/firnlog/firn/cmd/firn/reader"
 	"github.com/firnlog/firn/internal/records"
 	"github.com/firnlog/firn/internal/schema"
 	"github.com/firnlog/firn/internal/where"
@@ -29,7 +31,10 @@ type queryFlags struct {
 	fields     string
 	count, raw bool
 
+	selector  *selector.Selector
 	evaluator *where.Evaluator // nil without --where and --fields
+	notes     *selector.Notes
+	dumps     bool // the output has the stored keys, whatever their encoding
 	counted   int64
 }
 
@@ -59,44 +64,36 @@ func (c *Request) checkQuery(cmd *cobra.Command) error {
 	if given("fields") && strings.Contains(c.format, "%") {
 		return errors.New("--fields requires --format json or csv")
 	}
-	if !given("where") && !given("fields") {
-		return nil
+	if given("fields") && q.fields == "" {
+		return errors.New("--fields is empty: name the fields, as in record.time,status")
 	}
-	q.evaluator = where.New(where.Options{Decode: c.typedDecoder(cmd)})
-	// A saved position must not pass a possible match.
-	q.evaluator.SetStrict(c.group != "" || c.share != "" || c.bucket.resume != "")
-	if given("where") {
-		if err := q.evaluator.SetExpression(c.filters.Where); err != nil {
-			return fmt.Errorf("--where: %w", err)
-		}
-	}
-	if given("fields") {
-		if err := q.evaluator.SetFields(q.fields); err != nil {
-			return fmt.Errorf("--fields: %w", err)
-		}
-	}
-	return nil
+	return c.newSelector(cmd)
 }
 
-// typedDecoder returns a where.Options.Decode that opens the schema registry at the first record that needs it.
-func (c *Request) typedDecoder(cmd *cobra.Command) func(string, schema.Frame) (schema.Decoded, error) {
-	registries := map[string]*schema.Registry{} // by topic, because an attached topic uses its source's schema ids
-	open := sync.OnceValues(func() (*schema.Client, error) {
-		if c.bucket.noBroker && !c.decode.registry.Named() {
+func (c *Request) newSelector(cmd *cobra.Command) (err error) {
+	q := &c.query
+	c.filter.Fields, q.notes = q.fields, &selector.Notes{}
+	q.dumps = (c.format == records.FormatJSON || c.format == records.FormatJSONLines) && q.fields == ""
+	options := selector.Options{
+		Notes: q.notes,
+		// A saved position must not pass a possible match.
+		Strict: c.group != "" || c.share != "" || c.bucket.resume != "",
+		Undecodable: func(error) error {
+			c.decoder.countFailure()
+			return nil
+		},
+	}
+	options.Decode = reader.Decoder(cmd.Context(), func() (*schema.Client, error) {
+		if c.bucket.noBroker && !c.registry.Named() {
 			return nil, cli.ErrNoRegistry
 		}
-		return c.decode.registry.Open(cmd.Context(), nil)
+		return c.registry.Open(cmd.Context(), nil)
 	})
-	return func(topic string, frame schema.Frame) (schema.Decoded, error) {
-		client, err := open()
-		if err != nil {
-			return schema.Decoded{}, cli.WhereRegistryError(err)
-		}
-		if registries[topic] == nil {
-			registries[topic] = schema.New(client.ForTopic(topic))
-		}
-		return registries[topic].Decode(cmd.Context(), frame)
+	if q.selector, err = selector.New(c.filter, options); err != nil {
+		return fmt.Errorf("--%w", err)
 	}
+	q.evaluator = q.selector.Evaluator()
+	return nil
 }
 
 // replacesOutput reports whether --count or --fields is given. Their output takes records as they are stored.
@@ -121,6 +118,7 @@ func (q *queryFlags) finish(cmd *cobra.Command, err error) error {
 	if q.count && err == nil {
 		_, err = fmt.Fprintln(cmd.OutOrStdout(), q.counted)
 	}
+	q.warn(cmd.ErrOrStderr())
 	if where.IsMismatch(err) {
 		return cli.Partial(fmt.Errorf("stopped at %w", err))
 	}
@@ -140,31 +138,31 @@ func (q *queryFlags) finish(cmd *cobra.Command, err error) error {
 	return cli.Partial(errors.Join(problems...))
 }
 
-// choose returns the form in which to print a record, or nil if the filters reject it.
-func (r *Reading) choose(stored *kgo.Record) (shown *kgo.Record, err error) {
-	shown, early := stored, r.filter.ReadsContent() // otherwise only the matches need to be decoded
-	if early {
-		if shown, err = r.decoder.apply(stored); err != nil {
-			return nil, err
-		}
-	}
-	if !r.filter.Matches(shown) {
-		return nil, nil
-	}
-	switch matches, err := r.query.evaluator.Match(stored); {
-	case !matches:
+// choose returns the form in which to print a record, or nil if it is not selected.
+func (q *queryFlags) choose(d *decoder, record *kgo.Record) (*kgo.Record, error) {
+	if matches, err := q.selector.Match(record); !matches {
 		return nil, err
-	case r.query.replacesOutput():
-		return stored, nil
-	case early:
-		return shown, nil
 	}
-	return r.decoder.apply(stored)
+	if !q.dumps {
+		record = q.selector.View(record)
+	}
+	if q.replacesOutput() {
+		return record, nil
+	}
+	return d.apply(record)
+}
+
+// warn prints the selector's new notes.
+func (q *queryFlags) warn(w io.Writer) {
+	for _, note := range q.notes.Take() {
+		warn(w, cli.Printable(note))
+	}
 }
 
 // warnOfProblems prints the expression's problems whenever there are more of them, because --follow has no end at which
 // to report them.
 func (r *Reading) warnOfProblems() {
+	r.query.warn(r.stderr)
 	problems := r.query.evaluator.Problems()
 	if r.follows && len(problems) > r.warned {
 		warn(r.stderr, "so far, "+strings.Join(problems, "; "))

@@ -7,17 +7,19 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/firnlog/firn/broker/record/selector"
 	"github.com/firnlog/firn/internal/where"
 )
 
 func TestFollowWarnsOfATypeErrorAfterAnUnknownFieldHasAppeared(t *testing.T) {
 	var said strings.Builder
-	r := &Reading{follows: true, stderr: &said, query: queryFlags{evaluator: where.New(where.Options{})}}
-	if err := r.query.evaluator.SetExpression("n > 1"); err != nil {
+	s, err := selector.New(selector.Criteria{Where: "n > 1"}, selector.Options{})
+	if err != nil {
 		t.Fatal(err)
 	}
+	r := &Reading{follows: true, stderr: &said, query: queryFlags{selector: s, evaluator: s.Evaluator()}}
 	for _, value := range []string{`{}`, `{"n":1}`, `{"n":"2"}`} {
-		if _, err := r.choose(kgo.StringRecord(value)); err != nil {
+		if _, err := r.query.choose(nil, kgo.StringRecord(value)); err != nil {
 			t.Fatal(err)
 		}
 		r.warnOfProblems()

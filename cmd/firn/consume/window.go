@@ -13,7 +13,6 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/limit"
 	"github.com/firnlog/firn/internal/records"
-	"github.com/firnlog/firn/internal/skip"
 )
 
 const windowHelp = "--since and --until select by each record's timestamp, so they also find records that arrived " +
@@ -24,13 +23,8 @@ const windowHelp = "--since and --until select by each record's timestamp, so th
 // may be skipped. Skipping is off when control records are printed, because a skipped range can contain transaction
 // markers that match.
 func (r *Reading) maySkip() bool {
-	return (!r.filter.Window.IsZero() || len(r.lookup().Terms) > 0) && !r.control
+	return (!r.window.IsZero() || len(r.query.selector.Lookup().Terms) > 0) && !r.control
 }
-
-func (r *Reading) lookup() skip.Lookup { return r.filter.Lookup(r.decoder.decodesKeys()) }
-
-// decodesKeys reports whether filters see the decoded form of keys that have a schema id.
-func (d *decoder) decodesKeys() bool { return d != nil && d.keys.wanted && !d.suggestOnly }
 
 // findSkipsAtLeaders calls findSkips for each topic, using the time indexes of the partition leaders.
 func (r *Reading) findSkipsAtLeaders(client *cli.Session) error {
@@ -59,11 +53,11 @@ func (r *Reading) findSkips(ctx context.Context, topic string, index func(int32)
 	if !r.maySkip() {
 		return nil
 	}
-	spans, lookup, scope := maps.Clone(r.left[topic]), r.lookup(), records.Scope{}
+	spans, lookup, scope := maps.Clone(r.left[topic]), r.query.selector.Lookup(), records.Scope{}
 	partitions, i := slices.Sorted(maps.Keys(spans)), 0
 	for skips, err := range limit.Ordered(ctx, limit.Window[int32]{Items: timeLookups}, limit.Each(partitions),
 		func(ctx context.Context, partition int32) (records.Skips, error) {
-			skips, err := r.filter.Window.Skips(ctx, index(partition))
+			skips, err := r.window.Skips(ctx, index(partition))
 			if err != nil {
 				return skips, fmt.Errorf("look up the time window in %s partition %d: %w", topic, partition, err)
 			}

@@ -1,7 +1,6 @@
 package replay
 
 import (
-	"cmp"
 	"errors"
 	"io"
 	"os"
@@ -12,9 +11,9 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/firnlog/firn/cmd/firn/cli"
-	"github.com/firnlog/firn/cmd/firn/consume"
 	"github.com/firnlog/firn/cmd/firn/export"
 	"github.com/firnlog/firn/cmd/firn/produce"
+	"github.com/firnlog/firn/cmd/firn/reader"
 	"github.com/firnlog/firn/cmd/firn/topic"
 )
 
@@ -27,8 +26,7 @@ const defaultLead = 5 * time.Minute
 type request struct {
 	cmd     *cobra.Command
 	from    *export.SourceFlags
-	filters consume.FilterFlags
-	decode  bool
+	filters reader.FilterFlags
 
 	skipWhereErrors bool
 
@@ -94,8 +92,8 @@ func Command() *cobra.Command {
 }
 
 func (r *request) addFlags(flags *pflag.FlagSet) {
-	r.filters.Add(flags)
-	flags.BoolVar(&r.decode, "decode", false, "apply --key and the filters to the JSON form of data with a schema")
+	r.filters.Add(r.cmd, "filter the JSON form of data with a schema: all, key, value, none, or auto (where it can be "+
+		"decoded)")
 	flags.BoolVar(&r.skipWhereErrors, "skip-where-errors", false, cli.SkipWhereErrorsHelp)
 	flags.StringVar(&r.to, "to", "", "target `TOPIC`")
 	flags.BoolVar(&r.create, "create", false,
@@ -132,12 +130,14 @@ func (j *job) settle() (err error) {
 		return errors.New("--to is missing: specify the target topic")
 	case !j.create && (given("replicas") || given("config")):
 		return errors.New("--replicas and --config require --create")
+	case j.skipWhereErrors && !given("where"):
+		return errors.New("--skip-where-errors requires --where")
 	case j.repartition && j.keepPartitions:
 		return errors.New("--repartition and --keep-partitions are mutually exclusive")
 	case given("no-broker") && given("brokers"):
 		return errors.New("--no-broker cannot be combined with --brokers: name the target with --to-brokers")
 	}
-	if err := cmp.Or(j.checkPacing(), j.checkWhere()); err != nil {
+	if err := j.checkPacing(); err != nil {
 		return err
 	}
 	if j.merges() {
@@ -156,8 +156,8 @@ func (j *job) settle() (err error) {
 	}
 	// A relative --since may have moved past a fixed --until since the first run. That is an error only for a new replay,
 	// because a resumed one uses its stored window.
-	if j.filter, j.windowErr = j.filters.Filter(j.began, j.cmd.ErrOrStderr()); j.windowErr != nil {
-		if j.filter, err = j.filters.Filter(time.Unix(0, 0), io.Discard); err != nil {
+	if j.filter, j.windowErr = j.filters.Criteria(j.began, j.cmd.ErrOrStderr()); j.windowErr != nil {
+		if j.filter, err = j.filters.Criteria(time.Unix(0, 0), io.Discard); err != nil {
 			return j.windowErr
 		}
 	}

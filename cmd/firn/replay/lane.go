@@ -106,7 +106,7 @@ func (r *refill) run(ctx context.Context) error {
 	from, reader := l.unread.next, recordReader{job: r.job, span: l.unread}
 	gap, err := reader.read(ctx, r.to, func(batch record.Batch) error {
 		r.readBytes += len(batch)
-		return reader.each(ctx, batch, r.add)
+		return reader.each(batch, r.add)
 	})
 	if err != nil && !errors.Is(err, errRefilled) {
 		return err

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/firnlog/firn/broker/record"
+	"github.com/firnlog/firn/broker/record/selector"
 	command "github.com/firnlog/firn/cmd/firn/export"
 	"github.com/firnlog/firn/internal/records"
 	"github.com/firnlog/firn/internal/vfs"
@@ -107,7 +108,7 @@ type mergeResult struct {
 func (h *history) merge(t *testing.T, filter records.Filter, bytes int64) *mergeResult {
 	t.Helper()
 	j := &job{
-		request: &request{lead: defaultLead}, source: &command.Reader{Source: h, Ctx: t.Context()}, filter: filter,
+		request: &request{lead: defaultLead}, source: &command.Reader{Source: h, Ctx: t.Context()}, filter: selector.Criteria{Filter: filter},
 		began: time.UnixMilli(2 * someTime),
 	}
 	for partition, all := range h.partitions {
@@ -221,7 +222,9 @@ func TestMergeKeepsEachRecordAndTheOrderOfItsPartition(t *testing.T) {
 			byPartition[r.Partition] = append(byPartition[r.Partition], r)
 		}
 		for partition, all := range h.partitions {
-			want := slices.DeleteFunc(slices.Clone(all), func(r kgo.Record) bool { return !filter.Matches(&r) })
+			want := slices.DeleteFunc(slices.Clone(all), func(r kgo.Record) bool {
+				return !filter.MatchesTimeAndHeaders(&r) || !filter.MatchesKey(r.Key) || !filter.MatchesValue(r.Value)
+			})
 			if len(want)+len(byPartition[partition]) > 0 && !reflect.DeepEqual(byPartition[partition], want) {
 				t.Fatalf("seed %d: partition %d has %d records, want %d, or they differ", seed, partition,
 					len(byPartition[partition]), len(want))

@@ -1,6 +1,7 @@
 package replay
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/json"
 	"errors"
@@ -102,12 +103,12 @@ func nameOf(flags *pflag.FlagSet, source string, sourceID, targetID [16]byte) st
 	partitions, _ := flags.GetInt32Slice("partitions") // cannot fail: the command defines the flag
 	headers, _ := flags.GetStringArray("filter-header")
 	since, until := fixedTimes(text("since"), text("until"))
-	digest := sha256.New()
+	digest, decodings := sha256.New(), map[string]string{"all": "true", "auto": "false", "none": "false"}
 	fmt.Fprintf(digest, "%x\n%x\n%d\n%t\n", sourceID, targetID, slices.Compact(slices.Sorted(slices.Values(partitions))),
 		flags.Changed("key"))
 	for _, line := range append([]string{
 		source, text("to"), text("id"), since, until, fixedOffsets(text("offset")), text("key"), text("filter-key"),
-		text("filter-value"), text("decode"),
+		text("filter-value"), cmp.Or(decodings[text("decode")], text("decode")),
 	}, slices.Sorted(slices.Values(headers))...) {
 		fmt.Fprintf(digest, "%x\n", line)
 	}
@@ -115,6 +116,9 @@ func nameOf(flags *pflag.FlagSet, source string, sourceID, targetID [16]byte) st
 	exact, _ := flags.GetStringArray("header")
 	for _, header := range slices.Sorted(slices.Values(exact)) {
 		fmt.Fprintf(digest, "header %x\n", header)
+	}
+	if encoding := records.KeyEncoding(text("key-encoding")); !encoding.IsText() {
+		fmt.Fprintf(digest, "key-encoding %s\n", encoding)
 	}
 	if text("where") != "" {
 		fmt.Fprintf(digest, "where %x\n", where.Canonical(text("where")))

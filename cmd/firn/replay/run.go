@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/firnlog/firn/broker/record/selector"
 	"github.com/firnlog/firn/cmd/firn/cli"
 	"github.com/firnlog/firn/cmd/firn/export"
 	"github.com/firnlog/firn/cmd/firn/importer"
@@ -24,14 +25,13 @@ type job struct {
 	brokers   *cli.BrokerFlag   // the target cluster's brokers
 	registry  *cli.RegistryFlag // the target cluster's schema registry
 	configs   map[string]string
-	filter    records.Filter
+	filter    selector.Criteria
 	window    records.Window  // as the flags give it; a plan may have another
 	windowErr error           // why the time window is invalid for a new replay
 	round     int             // of the plan that this run has made, or -1
 	logStarts map[int32]int64 // of the source, when this run made that plan
 
 	source   *export.Reader
-	decoder  *schema.Registry // decodes keys and values for the filters; nil without --decode
 	target   *importer.Target
 	byKey    kgo.TopicPartitioner
 	schemas  schema.Comparison
@@ -42,8 +42,9 @@ type job struct {
 	follower *follower // nil without --pace-group
 	sender   *sender   // nil until the first run or resume is ready to send
 
-	whereRegistry func() (*schema.Registry, error)
-	unmatched     where.Tally
+	decode    func(topic string, frame schema.Frame) (schema.Decoded, error)
+	unmatched where.Tally
+	doubts    selector.Notes
 
 	expiryNotes []string // what delays the expiry of the records in the target
 }
@@ -85,12 +86,7 @@ func (j *job) run(topic string) (_ *replayed, err error) {
 		return nil, err
 	}
 	defer j.source.Close()
-	if j.decode || j.filters.Where != "" && j.filter.ReadsContent() {
-		if j.decoder, err = j.sourceRegistry(); err == nil && j.decoder == nil && j.decode {
-			err = errors.New("--decode finds no schema registry: use --registry URL")
-		}
-	}
-	if err == nil && j.paceGroup != "" {
+	if err = j.prepareDecoding(); err == nil && j.paceGroup != "" {
 		if j.follower, err = j.follow(); err == nil {
 			defer j.follower.client.Close()
 		}

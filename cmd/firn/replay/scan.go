@@ -115,7 +115,7 @@ func (s scan) copySpan(ctx context.Context, index int, one span, out chan<- *chu
 		c = s.newChunk()
 		deleted, err := r.read(ctx, r.end, func(batch record.Batch) error {
 			c.read += len(batch)
-			return r.each(ctx, batch, add)
+			return r.each(batch, add)
 		})
 		if err != nil {
 			return err

@@ -118,7 +118,11 @@ func (j *job) prepareSource() error {
 	for _, s := range j.plan.Spans {
 		left = append(left, export.Range{Partition: s.partition, From: s.next, To: s.end})
 	}
-	scope, err := j.source.Find(j.filter.Lookup(j.decoder != nil), left)
+	chosen, err := j.newSelector()
+	if err != nil {
+		return err
+	}
+	scope, err := j.source.Find(chosen.Lookup(), left)
 	if note := scope.Note(); note != "" && err == nil {
 		j.say(note)
 	}

@@ -9,56 +9,39 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/firnlog/firn/broker/record"
+	"github.com/firnlog/firn/broker/record/selector"
 	"github.com/firnlog/firn/cmd/firn/cli"
+	"github.com/firnlog/firn/cmd/firn/reader"
 	"github.com/firnlog/firn/internal/human"
 	"github.com/firnlog/firn/internal/schema"
 	"github.com/firnlog/firn/internal/where"
 )
 
-// checkWhere validates --where, and prepares its schema registry, which is opened at the first record that needs it.
-func (j *job) checkWhere() error {
-	if !j.cmd.Flags().Changed("where") {
-		if j.skipWhereErrors {
-			return errors.New("--skip-where-errors requires --where")
+// prepareDecoding sets j.decode. With --decode, it checks that the source has a schema registry.
+func (j *job) prepareDecoding() (err error) {
+	open := sync.OnceValues(func() (*schema.Client, error) {
+		if j.source.Client == nil && !j.from.Registry.Named() {
+			return nil, cli.ErrNoRegistry
 		}
-		return nil
+		return j.from.Registry.Open(j.source.Ctx, j.source.Client)
+	})
+	if j.decode = reader.Decoder(j.source.Ctx, open); j.filter.Decoding.Demanded() {
+		if _, err = open(); errors.Is(err, cli.ErrNoRegistry) {
+			return errors.New("--decode finds no schema registry: use --registry URL")
+		}
 	}
-	j.whereRegistry = sync.OnceValues(j.sourceRegistry)
-	if err := where.New(where.Options{}).SetExpression(j.filters.Where); err != nil {
-		return fmt.Errorf("--where: %w", err)
-	}
-	return nil
+	return err
 }
 
-// matches applies --where to a stored record. Each reader has an evaluator of its own.
-func (r *recordReader) matches(stored *kgo.Record) (bool, error) {
-	if r.filters.Where == "" {
-		return true, nil
+// newSelector returns a selector for one goroutine.
+func (j *job) newSelector() (*selector.Selector, error) {
+	options := selector.Options{Strict: !j.skipWhereErrors, Tally: &j.unmatched, Notes: &j.doubts}
+	options.Topic = j.source.Topic // the records are produced with their Topic field, so it stays empty
+	options.Decode = func(_ string, frame schema.Frame) (schema.Decoded, error) { return j.decode(j.source.Topic, frame) }
+	if j.filter.Decoding.Demanded() {
+		options.Undecodable = func(err error) error { return fmt.Errorf("--decode: %w", err) }
 	}
-	if err := r.compile(); err != nil {
-		return false, err
-	}
-	return r.evaluator.MatchInto(&r.unmatched, stored)
-}
-
-func (r *recordReader) compile() error {
-	if r.evaluator != nil {
-		return nil
-	}
-	r.evaluator = where.New(where.Options{Topic: r.source.Topic, Decode: r.decodeTyped})
-	r.evaluator.SetStrict(!r.skipWhereErrors)
-	return r.evaluator.SetExpression(r.filters.Where)
-}
-
-func (j *job) decodeTyped(_ string, frame schema.Frame) (schema.Decoded, error) {
-	registry, err := j.whereRegistry()
-	if err == nil && registry == nil {
-		err = cli.ErrNoRegistry
-	}
-	if err != nil {
-		return schema.Decoded{}, cli.WhereRegistryError(err)
-	}
-	return registry.Decode(j.source.Ctx, frame)
+	return selector.New(j.filter, options)
 }
 
 var errTested = errors.New("the expression is tested")
@@ -66,13 +49,13 @@ var errTested = errors.New("the expression is tested")
 // testWhere reads the first records of a new plan, so that a misspelled field fails before anything is committed. A
 // resumed replay has passed this test, and its remaining records need not have all the fields.
 func (j *job) testWhere() error {
-	if j.filters.Where == "" {
+	if j.filter.Where == "" {
 		return nil
 	}
 	defer j.unmatched.Take() // these records are read again
 	r := recordReader{job: j}
 	visit := func(*kgo.Record, bool) error {
-		if r.evaluator != nil && r.evaluator.Tested() {
+		if r.selector.Evaluator().Tested() {
 			return errTested
 		}
 		return nil
@@ -82,24 +65,27 @@ func (j *job) testWhere() error {
 			_, err := r.read(j.source.Ctx, r.end, func(batch record.Batch) error {
 				j.showProgress("sent", 0, 0, func() time.Duration { return 0 })
 				_ = j.source.RenewPin() // without the pin, the records come from the brokers
-				return r.each(j.source.Ctx, batch, visit)
+				return r.each(batch, visit)
 			})
 			if errors.Is(err, errTested) {
 				return nil
 			}
 			if where.IsMismatch(err) { // a misspelled field may be why the read came this far
-				return errors.Join(r.evaluator.CheckFields(), err)
+				return errors.Join(r.selector.Evaluator().CheckFields(), err)
 			}
 			if err != nil {
 				return err
 			}
 		}
 	}
-	return r.evaluator.CheckFields()
+	return r.selector.Evaluator().CheckFields()
 }
 
 // reportWhere adds what --where has met to the outcome of a run.
 func (j *job) reportWhere(err error) error {
+	for _, text := range j.doubts.Take() {
+		j.note(text)
+	}
 	notes, skipped := j.unmatched.Take()
 	_, atRecord := errors.AsType[*where.RecordError](err)
 	switch {

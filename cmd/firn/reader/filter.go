@@ -1,15 +1,20 @@
-package consume
+package reader
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 	"io"
 	"regexp"
 	"time"
 
+	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/firnlog/firn/broker/record/selector"
 	"github.com/firnlog/firn/cmd/firn/cli"
 	"github.com/firnlog/firn/internal/records"
+	"github.com/firnlog/firn/internal/where"
 )
 
 // FilterFlags are the flags that select records by timestamp and content.
@@ -18,32 +23,65 @@ type FilterFlags struct {
 	key                      *pflag.Flag // the flag itself, to distinguish an empty --key from none
 	keyPattern, valuePattern string
 	headers, exactHeaders    []string
-	// Where is the expression of --where, which is not part of the Filter: it applies to the records that pass it.
-	Where string
+	where                    *pflag.Flag
+	keyEncoding, decoding    string
 }
 
 // Add defines the flags.
-func (f *FilterFlags) Add(flags *pflag.FlagSet) {
+func (f *FilterFlags) Add(cmd *cobra.Command, decodeHelp string) {
+	flags := cmd.Flags()
 	f.window.Add(flags)
 	flags.String("key", "", "select only records with exactly this key")
 	f.key = flags.Lookup("key")
+	cli.AddKeyEncodingFlag(cmd, &f.keyEncoding)
+	flags.StringVar(&f.decoding, "decode", string(selector.DecodeAuto), decodeHelp)
+	flags.Lookup("decode").NoOptDefVal = string(selector.DecodeAll)
 	flags.StringArrayVar(&f.exactHeaders, "header", nil,
 		"select only records with exactly this header, as `NAME=VALUE` (repeatable: all must match)")
-	flags.StringVar(&f.Where, "where", "", cli.WhereHelp)
+	flags.String("where", "", cli.WhereHelp)
+	f.where = flags.Lookup("where")
 	flags.StringVar(&f.keyPattern, "filter-key", "", "select only records whose key matches a regular expression")
 	flags.StringVar(&f.valuePattern, "filter-value", "", "select only records whose value matches a regular expression")
 	flags.StringArrayVar(&f.headers, "filter-header", nil,
 		"select only records with a header KEY, or KEY=REGEX (repeatable: all must match)")
 }
 
-// Filter parses the flags into a record filter. Relative times are based on now, and warnings are written to stderr.
-func (f *FilterFlags) Filter(now time.Time, stderr io.Writer) (records.Filter, error) {
+// Criteria validates and parses the flags. Relative times are based on now, and warnings are written to stderr.
+func (f *FilterFlags) Criteria(now time.Time, stderr io.Writer) (c selector.Criteria, err error) {
+	c.Where, c.KeyEncoding = f.where.Value.String(), records.KeyEncoding(f.keyEncoding)
+	c.Decoding = selector.Decoding(cmp.Or(map[string]string{"true": "all", "false": "auto"}[f.decoding], f.decoding))
+	if err := cmp.Or(c.KeyEncoding.Check(), c.Decoding.Check()); err != nil {
+		return c, err
+	}
+	if c.Decoding == selector.DecodeKey && !c.KeyEncoding.IsText() {
+		return c, errors.New("--decode=key and --key-encoding are mutually exclusive: a key with a schema is named as text")
+	}
+	if f.where.Changed {
+		if err := CheckWhere(c.Where); err != nil {
+			return c, err
+		}
+	}
+	c.Filter, err = f.filter(now, stderr)
+	return c, err
+}
+
+// CheckWhere validates the value of --where.
+func CheckWhere(expression string) error {
+	if err := where.New(where.Options{}).SetExpression(expression); err != nil {
+		return fmt.Errorf("--where: %w", err)
+	}
+	return nil
+}
+
+func (f *FilterFlags) filter(now time.Time, stderr io.Writer) (records.Filter, error) {
 	filter, err := newFilter(f.keyPattern, f.valuePattern, f.headers)
 	if err != nil {
 		return filter, err
 	}
-	if f.key != nil && f.key.Changed {
-		filter.ExactKey = []byte(f.key.Value.String())
+	if f.key.Changed {
+		if filter.ExactKey, err = records.KeyEncoding(f.keyEncoding).Parse([]byte(f.key.Value.String())); err != nil {
+			return filter, fmt.Errorf("--key: %w: check --key-encoding", err)
+		}
 	}
 	for _, text := range f.exactHeaders {
 		header, err := records.ParseExactHeader(text)

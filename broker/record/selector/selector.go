@@ -1,0 +1,218 @@
+package selector
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/firnlog/firn/internal/jsonscan"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/records"
+	"github.com/firnlog/firn/internal/schema"
+	"github.com/firnlog/firn/internal/skip"
+	"github.com/firnlog/firn/internal/where"
+)
+
+// Criteria are what the user has asked for. The zero value selects all records.
+type Criteria struct {
+	records.Filter
+	Where, Fields string
+	Decoding      Decoding
+	// KeyEncoding is the form in which patterns, the expression and the fields see keys. ExactKey has the stored bytes.
+	KeyEncoding records.KeyEncoding
+}
+
+// Options are the surroundings of a Selector.
+type Options struct {
+	// Decode of these options also serves the filters.
+	where.Options
+	// Strict makes a record that the expression cannot evaluate an error. Otherwise it is counted, and does not match.
+	Strict bool
+	// Undecodable, if not nil, is told when a filter needs a key or value that cannot be decoded. Its error ends the
+	// read. Otherwise the filter gets the stored bytes.
+	Undecodable func(err error) error
+	// Tally and Notes may be nil, or shared by the Selectors of one read.
+	Tally *where.Tally
+	Notes *Notes
+}
+
+// Selector applies Criteria to records. It is not safe for concurrent use. A nil Selector selects all records.
+type Selector struct {
+	evaluator *where.Evaluator // nil without an expression and fields
+	criteria  Criteria
+	options   Options
+	numbers   []numberKey // what the user may have meant by an exact key that is text
+
+	view    kgo.Record // reused for the result of View
+	key     []byte
+	compact bytes.Buffer
+}
+
+type numberKey struct {
+	encoding records.KeyEncoding
+	stored   []byte
+}
+
+// New returns a Selector. Its errors start with "where: " or "fields: ".
+func New(criteria Criteria, options Options) (*Selector, error) {
+	s := &Selector{criteria: criteria, options: options, key: []byte{}}
+	if criteria.ExactKey != nil && criteria.KeyEncoding.IsText() {
+		for _, encoding := range []records.KeyEncoding{records.KeyInt, records.KeyLong, records.KeyDouble} {
+			if stored, err := encoding.Parse(criteria.ExactKey); err == nil {
+				s.numbers = append(s.numbers, numberKey{encoding, stored})
+			}
+		}
+	}
+	if criteria.Where == "" && criteria.Fields == "" {
+		return s, nil
+	}
+	options.StoredKeys, options.StoredValues = !criteria.DecodesKeys(), !criteria.DecodesValues()
+	options.NumericKeys = criteria.KeyEncoding.IsNumber()
+	s.evaluator = where.New(options.Options)
+	s.evaluator.SetStrict(options.Strict)
+	if criteria.Where != "" {
+		if err := s.evaluator.SetExpression(criteria.Where); err != nil {
+			return nil, fmt.Errorf("where: %w", err)
+		}
+	}
+	if criteria.Fields != "" {
+		if err := s.evaluator.SetFields(criteria.Fields); err != nil {
+			return nil, fmt.Errorf("fields: %w", err)
+		}
+	}
+	return s, nil
+}
+
+// Evaluator returns the expression and the fields, with what they have met so far. It is nil if there are neither.
+func (s *Selector) Evaluator() *where.Evaluator {
+	if s == nil {
+		return nil
+	}
+	return s.evaluator
+}
+
+// Lookup returns what the selected records must have, as a lookup in a topic's index. It has no range.
+func (s *Selector) Lookup() skip.Lookup {
+	if s == nil {
+		return skip.Lookup{}
+	}
+	return s.criteria.Lookup(s.criteria.DecodesKeys())
+}
+
+// Match reports whether a stored record is selected. After an error, such as an unavailable registry, the caller must
+// stop.
+func (s *Selector) Match(record *kgo.Record) (matches bool, err error) {
+	if s == nil {
+		return true, nil
+	}
+	c := &s.criteria
+	if !c.MatchesTimeAndHeaders(record) { // first, because decoding is expensive
+		return false, nil
+	}
+	if c.Key != nil || c.ExactKey != nil {
+		if matches, err = s.matchKey(record); !matches {
+			return false, err
+		}
+	}
+	if c.Value != nil {
+		matches, err = s.matchPart(record, "value", record.Value, schema.ValueHeader, c.DecodesValues(), c.MatchesValue)
+		if !matches {
+			return false, err
+		}
+	}
+	switch {
+	case s.evaluator == nil:
+		return true, nil
+	case s.options.Tally != nil:
+		return s.evaluator.MatchInto(s.options.Tally, s.View(record))
+	}
+	return s.evaluator.Match(s.View(record))
+}
+
+// View returns a record with its key in the KeyEncoding, which is how the Evaluator takes it. The result is valid until
+// the next call of View or Match.
+func (s *Selector) View(record *kgo.Record) *kgo.Record {
+	if s == nil || s.criteria.KeyEncoding.IsText() || record.Key == nil || record.Attrs.IsControl() {
+		return record
+	}
+	s.key = s.criteria.KeyEncoding.Append(s.key[:0], record.Key)
+	s.view = *record
+	s.view.Key = s.key
+	return &s.view
+}
+
+func (s *Selector) matchKey(record *kgo.Record) (bool, error) {
+	c := &s.criteria
+	if !c.KeyEncoding.IsText() {
+		return c.IsKey(record.Key) && c.MatchesKey(s.View(record).Key), nil
+	}
+	for _, number := range s.numbers {
+		if bytes.Equal(record.Key, number.stored) {
+			topic := s.topicOf(record)
+			s.options.Notes.add(topic, "number", "topic %s has this key as a binary number, which text does not match: use "+
+				"the key encoding %s", topic, number.encoding)
+		}
+	}
+	return s.matchPart(record, "key", record.Key, schema.KeyHeader, c.DecodesKeys(), func(key []byte) bool {
+		return c.IsKey(key) && c.MatchesKey(key)
+	})
+}
+
+// matchPart applies a filter to a key or value. If that has a schema, the filter gets its JSON, and a string also
+// without its quotes.
+func (s *Selector) matchPart(record *kgo.Record, part string, data []byte, header string, decodes bool,
+	match func([]byte) bool,
+) (bool, error) {
+	topic := s.topicOf(record)
+	frame, framed := schema.Unframe(data, schema.Header(record, header))
+	if !framed || !decodes || record.Attrs.IsControl() || HasNoSchemas(topic) {
+		return match(data), nil
+	}
+	decoded, err := s.options.Decode(record.Topic, frame)
+	if other, found := frame.Instead(err); found {
+		decoded, err = s.options.Decode(record.Topic, other)
+	}
+	if err != nil {
+		if err = s.undecodable(record, part, err); err != nil {
+			return false, fmt.Errorf("decode the %s at partition %d offset %d: %w", part, record.Partition, record.Offset, err)
+		}
+		return match(data), nil
+	}
+	text := decoded.JSON
+	if decoded.Kind == schema.JSONSchema { // it has the producer's white space, which consume does not print
+		if match(text) {
+			return true, nil
+		}
+		if s.compact.Reset(); json.Compact(&s.compact, text) != nil {
+			return false, nil
+		}
+		text = s.compact.Bytes()
+	}
+	return match(text) || jsonscan.ByteAt(text, 0) == '"' && match(jsonscan.Unquote(text)), nil
+}
+
+// undecodable returns an error if a failure to decode ends the read.
+func (s *Selector) undecodable(record *kgo.Record, part string, err error) error {
+	if where.EndsEvaluation(err) { // it says nothing about the record, so the stored bytes would give a wrong answer
+		return err
+	}
+	if s.options.Undecodable != nil {
+		if err := s.options.Undecodable(err); err != nil {
+			return err
+		}
+	}
+	topic := s.topicOf(record)
+	s.options.Notes.add(topic, part, "filters were applied to the stored bytes of %ss in topic %s that could not be "+
+		"decoded, first at partition %d offset %d: %v", part, topic, record.Partition, record.Offset, err)
+	return nil
+}
+
+func (s *Selector) topicOf(record *kgo.Record) string { return cmp.Or(s.options.Topic, record.Topic) }
+
+// HasNoSchemas reports whether a topic holds a coordinator's records, which only look as if they had schema ids.
+func HasNoSchemas(topic string) bool {
+	return topic == kafka.GroupMetadataTopic || topic == kafka.TransactionStateTopic || topic == kafka.ShareGroupStateTopic
+}
