@@ -269,18 +269,30 @@ func (c *Client) Get(ctx context.Context, path string, into any) error {
 
 // Schema implements Source.
 func (c *Client) Schema(ctx context.Context, id ID) (Stored, error) {
-	if id.Global && slices.ContainsFunc(c.config.URLs, func(u string) bool { return strings.Contains(u, "/ccompat/") }) {
+	if id.Global && c.takesContentIDs() {
 		return Stored{}, fmt.Errorf("%w: it is a global id, and this API of Apicurio's takes content ids", ErrNotFound)
 	}
-	found, path := Stored{ID: id.Number}, "/schemas/ids/"
+	found := Stored{ID: id.Number}
 	if id.Number == 0 {
-		found.GUID, path = id.String(), "/schemas/guids/"
+		found.GUID = id.String()
 	}
-	err := c.Get(ctx, path+id.String(), &found)
+	err := c.Get(ctx, idPath(id), &found)
 	if err == nil && found.Text == "" && found.Type == "" {
 		err = fmt.Errorf("%w: its response has no schema; check the URL", ErrUnavailable)
 	}
 	return found, err
+}
+
+func idPath(id ID) string {
+	if id.Number == 0 {
+		return "/schemas/guids/" + id.String()
+	}
+	return "/schemas/ids/" + id.String()
+}
+
+// takesContentIDs reports whether the registry is Apicurio's, behind its version of Confluent's API.
+func (c *Client) takesContentIDs() bool {
+	return slices.ContainsFunc(c.config.URLs, func(u string) bool { return strings.Contains(u, "/ccompat/") })
 }
 
 // Subjects implements Source.

@@ -48,6 +48,7 @@ type request struct {
 
 	repartition, keepPartitions, newTimestamps bool
 	force, ignoreSchemas, allowMissing         bool
+	copySchemas                                copyFlag
 }
 
 // Command is `firn replay`.
@@ -68,7 +69,8 @@ func Command() *cobra.Command {
 			"time beyond what the job has committed. --in-order only merges, and --speed follows the clock.\n\n" +
 			"--where selects as in `firn consume`. The replay stops with status 3 at a type error or a record that it\n" +
 			"cannot decode, and before its first write if no record has a field.\n\n" +
-			"Before the first write, the command checks the target's partitions, retention and schema ids.",
+			"Before the first write, the command checks the target's partitions, retention and schema ids. If the\n" +
+			"target has another schema registry, --copy-schemas registers the schemas there and translates the ids.",
 		Example: "  firn replay orders --to orders-fixed --since 2026-12-29T14:00Z --until 1h --rate 500\n" +
 			"  firn replay orders --to orders-rerun --since 2026-01-01 --pace-group revenue --lead 5m\n" +
 			"  firn replay orders --to orders --to-brokers staging:9092 --key 4711 --from-bucket\n" +
@@ -113,10 +115,11 @@ func (r *request) addFlags(flags *pflag.FlagSet) {
 	flags.BoolVar(&r.noProgress, "no-progress", false, "do not show progress on a terminal")
 	flags.BoolVar(&r.repartition, "repartition", false, "partition by key, like the Java producer")
 	flags.BoolVar(&r.keepPartitions, "keep-partitions", false,
-		"keep partition numbers although the target has another number of partitions")
+		"keep partition numbers although the target has another number of partitions, or keys get other schema ids")
 	flags.BoolVar(&r.newTimestamps, "new-timestamps", false, "give the records the time of the replay")
 	flags.BoolVar(&r.force, "force", false,
 		"write even if the target would delete the records or replace their timestamps")
+	r.copySchemas.add(flags)
 	flags.BoolVar(&r.ignoreSchemas, "ignore-schemas", false, "do not compare schema ids with the target's registry")
 	flags.BoolVar(&r.allowMissing, "allow-missing", false,
 		"continue past offsets that the source has deleted or lost since the replay began, and exit with 3")

@@ -16,7 +16,7 @@ import (
 	"github.com/firnlog/firn/internal/where"
 )
 
-// A plan that follows another has laterPlanVersion, so that release 0.7 does not resume it and repeat records.
+// A plan that follows another or copies schemas has laterPlanVersion, so that release 0.7 does not resume it.
 const planVersion, laterPlanVersion = 1, 2
 
 // plan holds the source offsets that a replay copies, and its progress. Each transaction commits the plan together with
@@ -29,6 +29,8 @@ type plan struct {
 	Repartition int32 `json:"repartition,omitempty"`
 	NoBroker    bool  `json:"no_broker,omitempty"` // made with --no-broker, so it covers only uploaded records
 	InOrder     bool  `json:"in_order,omitempty"`  // every run that has sent records has merged them by time
+	// CopySchemas names the parts of the records that have the target's schema ids.
+	CopySchemas copyFlag `json:"copy_schemas,omitempty"`
 	// Number of planned offsets skipped because the source had deleted or lost them.
 	Missing int64  `json:"missing,omitempty"`
 	Spans   []span `json:"spans"`

@@ -35,6 +35,7 @@ type job struct {
 	target   *importer.Target
 	byKey    kgo.TopicPartitioner
 	schemas  schema.Comparison
+	copier   *schema.Copier // nil without --copy-schemas
 	plan     plan
 	progress *cli.Progress
 	result   replayed
@@ -92,6 +93,9 @@ func (j *job) run(topic string) (_ *replayed, err error) {
 		}
 	}
 	if err == nil {
+		err = j.openCopier()
+	}
+	if err == nil {
 		err = j.findTarget()
 	}
 	if err != nil {
@@ -115,6 +119,7 @@ func (j *job) run(topic string) (_ *replayed, err error) {
 	if err != nil {
 		return nil, err
 	}
+	j.notePendingSchemas()
 	return &j.result, nil
 }
 
@@ -258,6 +263,8 @@ func (j *job) changedFlag() string {
 	switch first, now := j.plan.Window, j.filter.Window; {
 	case j.plan.Repartition > 0 != j.repartition:
 		return fmt.Sprint("--repartition=", !j.repartition)
+	case j.plan.CopySchemas != j.copySchemas:
+		return j.plan.CopySchemas.given()
 	case j.plan.NoBroker && j.source.Client != nil:
 		return "--no-broker"
 	case first.LatenessLimited && (!now.LatenessLimited || now.MaxLatenessMs > first.MaxLatenessMs):

@@ -117,6 +117,9 @@ func (s *sender) take(c *chunk) error {
 	if err := s.checkChunk(c); err != nil {
 		return err
 	}
+	if err := s.translate(s.route(), c.records); err != nil {
+		return err
+	}
 	s.address(c)
 	at, next, deleted := &s.plan.Spans[c.span], c.next, c.deleted
 	// Check the source for lost records before this partition can be committed as done, because a later run checks only

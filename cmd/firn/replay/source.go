@@ -25,6 +25,9 @@ func (j *job) newPlan() error {
 		return err
 	}
 	j.plan = plan{Version: planVersion, Window: j.filter.Window, NoBroker: j.source.Client == nil}
+	if j.copySchemas != "" {
+		j.plan.Version, j.plan.CopySchemas = laterPlanVersion, j.copySchemas
+	}
 	if j.moves() {
 		j.plan.Began = j.began.Truncate(time.Millisecond).UTC()
 	}

@@ -110,7 +110,7 @@ func (j *job) needsPreview() bool {
 	if oldest.IsZero() {
 		oldest = time.UnixMilli(-maxTimestampMs)
 	}
-	if t.Compacted || t.RetentionBytes != records.Unlimited ||
+	if j.copier != nil || t.Compacted || t.RetentionBytes != records.Unlimited ||
 		!j.newTimestamps && t.CheckTimestamp(j.to, oldest, time.Now()) != nil {
 		return true
 	}
@@ -169,10 +169,8 @@ func (j *job) checkChunk(c *chunk) error {
 }
 
 func (j *job) checkRecord(record *kgo.Record, now time.Time) error {
-	if !j.ignoreSchemas {
-		if err := j.schemas.Check(j.source.Ctx, record); err != nil {
-			return fmt.Errorf("%w; name the registries with --registry and --to-registry, or use --ignore-schemas", err)
-		}
+	if err := j.checkSchemas(j.route(), record); err != nil {
+		return err
 	}
 	switch ms := record.Timestamp.UnixMilli(); {
 	case !j.newTimestamps && (ms > maxTimestampMs || ms < -maxTimestampMs):
