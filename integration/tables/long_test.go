@@ -40,7 +40,7 @@ func TestLongSparkReadsAndMaintainsIcebergTablesAfterFiftyKills(t *testing.T) {
 
 func TestLongSparkReadsAndWrites(t *testing.T) {
 	home := process.Program(t, "FIRN_SPARK", "../../.cache/spark")
-	s := withFirn(t)
+	s := withFirn(t, "firn.registry.listener=127.0.0.1:0")
 	s.flights("-p 8")
 	s.dump("flights")
 	s.runPage()
