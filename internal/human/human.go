@@ -2,6 +2,7 @@ package human
 
 import (
 	"fmt"
+	"math"
 	"time"
 )
 
@@ -42,4 +43,13 @@ func Span(d time.Duration) string {
 		return Count(int(d/time.Minute), "minute")
 	}
 	return Count(int(d/time.Second), "second")
+}
+
+// Age formats a retention in milliseconds exactly, such as "7 days" or "1h30m0s".
+func Age(ms int64) string {
+	const day = 24 * 60 * 60 * 1000
+	if ms >= day && ms%day == 0 {
+		return Count(int(ms/day), "day")
+	}
+	return (time.Duration(min(ms, math.MaxInt64/int64(time.Millisecond))) * time.Millisecond).String()
 }

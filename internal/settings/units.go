@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/firnlog/firn/internal/human"
 	"github.com/firnlog/firn/internal/units"
 )
 
@@ -39,6 +40,40 @@ func PlainNumber(name, value string) (string, error) {
 		return "", fmt.Errorf("%s is not a valid %s: %w", value, kind, err)
 	}
 	return strconv.FormatInt(n, 10), nil
+}
+
+// PlainNumbers applies PlainNumber to each of the values, which are keyed by setting name.
+func PlainNumbers(values map[string]string) error {
+	for name, value := range values {
+		plain, err := PlainNumber(name, value)
+		if err != nil {
+			return invalid("%s: %v", name, err)
+		}
+		values[name] = plain
+	}
+	return nil
+}
+
+// Typed is PlainNumber for a value that a person has typed. It also rejects a retention that looks like seconds.
+func Typed(name, value string) (string, error) {
+	value = strings.TrimSpace(value)
+	plain, err := PlainNumber(name, value)
+	if err != nil {
+		return "", fmt.Errorf("%s: %w", name, err)
+	}
+	return plain, checkNotSeconds(name, value)
+}
+
+// checkNotSeconds rejects a retention without a unit that was probably given in seconds: read as seconds it is a whole
+// number of days, but read as milliseconds not even a whole number of minutes.
+func checkNotSeconds(name, value string) error {
+	const daySeconds, minuteMs = 86_400, 60_000
+	n, err := strconv.ParseInt(value, 10, 64)
+	if !strings.HasSuffix(name, "retention.ms") || err != nil || n <= 0 || n%daySeconds != 0 || n%minuteMs == 0 {
+		return nil
+	}
+	return fmt.Errorf("%s is in milliseconds, so %d is only %s: write %dd, or %[2]dms if you mean that", name, n,
+		human.Age(n), n/daySeconds)
 }
 
 // timeUnitOf returns the unit of a setting that is a time, and otherwise 0.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/firnlog/firn/cmd/firn/cli"
 	"github.com/firnlog/firn/internal/records"
+	"github.com/firnlog/firn/internal/removal"
 )
 
 // sampledPartitions limits how many partitions are sampled for records without keys, at two requests each. Such
@@ -51,7 +52,7 @@ func compactionWarning(client *cli.Session, topic string, bounds cli.TopicOffset
 		if start != nil && end != nil && *start >= *end {
 			continue
 		}
-		warning = "compaction keeps the newest record of each key, and removes records without keys"
+		warning = removal.Compaction
 		if start == nil || end == nil {
 			continue
 		}

@@ -2,30 +2,19 @@ package topic
 
 import (
 	"fmt"
-	"math"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/firnlog/firn/internal/removal"
 	"github.com/firnlog/firn/internal/settings"
 )
 
 const (
-	retentionMs    = "retention.ms"
-	retentionBytes = "retention.bytes"
-	remoteStorage  = "remote.storage.enable"
-	unlimited      = math.MaxInt64
+	retentionMs   = "retention.ms"
+	remoteStorage = "remote.storage.enable"
 )
-
-// retentionSettings returns the topic settings that decide which records retention removes.
-func retentionSettings() []string {
-	return []string{
-		retentionMs, retentionBytes, cleanupPolicy, settings.Hold, remoteStorage,
-		"local." + retentionMs, "local." + retentionBytes,
-	}
-}
 
 // Change is a change to the settings of topics, or to the broker settings that topics inherit.
 type Change struct {
@@ -79,11 +68,11 @@ func (c Change) touches(name string) bool {
 	})
 }
 
-// apply returns the values of a topic's retentionSettings before and after the change. configs must come from a
+// apply returns the values of a topic's removal.Settings before and after the change. configs must come from a
 // DescribeConfigs request with IncludeSynonyms.
 func (c Change) apply(configs []kmsg.DescribeConfigsResponseResourceConfig) (before, after map[string]string) {
 	before, after = map[string]string{}, map[string]string{}
-	for _, name := range retentionSettings() {
+	for _, name := range removal.Settings() {
 		var synonyms []kmsg.DescribeConfigsResponseResourceConfigConfigSynonym
 		for i := range configs {
 			if configs[i].Name == name && configs[i].Value != nil {
@@ -127,32 +116,4 @@ func (c Change) resolve(name string, synonyms []kmsg.DescribeConfigsResponseReso
 			kmsg.ConfigSourceStaticBrokerConfig)
 	})
 	return inherited
-}
-
-// limits holds retention limits: the maximum record age in milliseconds and the maximum partition size in bytes.
-type limits struct{ ms, bytes int64 }
-
-// tightened returns the new values of the retention limits that a settings change lowers. A limit that is not lowered
-// is returned as unlimited.
-func tightened(before, after map[string]string) limits {
-	disabling := settings.IsTiered(before) && !settings.IsTiered(after)
-	lowered := func(name string) int64 {
-		limit := limitOf(after, name)
-		if disabling { // disabling tiered storage keeps only the records within local.retention.*
-			limit = min(limit, limitOf(after, "local."+name))
-		}
-		if limit < limitOf(before, name) {
-			return limit
-		}
-		return unlimited
-	}
-	return limits{ms: lowered(retentionMs), bytes: lowered(retentionBytes)}
-}
-
-func limitOf(values map[string]string, name string) int64 {
-	limit, err := strconv.ParseInt(values[name], 10, 64)
-	if err != nil || limit < 0 || settings.IsHeld(values) || !slices.Contains(splitList(values[cleanupPolicy]), "delete") {
-		return unlimited
-	}
-	return limit
 }

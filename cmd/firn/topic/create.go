@@ -5,11 +5,9 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"math"
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -167,7 +165,7 @@ func (c *createdTopics) WriteText(w io.Writer) error {
 	var age string // the topics of one command inherit the same retention
 	for _, topic := range c.Topics {
 		if ms := topic.RetentionMs; ms != nil && *ms >= 0 && !topic.ownRules {
-			expiring, age = append(expiring, topic.Topic), ageText(*ms)
+			expiring, age = append(expiring, topic.Topic), human.Age(*ms)
 		}
 	}
 	if len(expiring) == 0 {
@@ -193,15 +191,6 @@ func retentionOf(configs map[string]kadm.Config) (ms *int64, own bool) {
 		limit = -1
 	}
 	return &limit, retention.Source == kmsg.ConfigSourceDynamicTopicConfig
-}
-
-// ageText formats a retention time, in days if possible.
-func ageText(ms int64) string {
-	const day = 24 * 60 * 60 * 1000
-	if ms >= day && ms%day == 0 {
-		return human.Count(int(ms/day), "day")
-	}
-	return (time.Duration(min(ms, math.MaxInt64/int64(time.Millisecond))) * time.Millisecond).String()
 }
 
 // splitList splits a comma-separated setting and trims spaces from each item.

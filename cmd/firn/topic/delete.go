@@ -13,6 +13,7 @@ import (
 	"github.com/firnlog/firn/cmd/firn/cli"
 	"github.com/firnlog/firn/internal/brokerinfo"
 	"github.com/firnlog/firn/internal/human"
+	"github.com/firnlog/firn/internal/removal"
 )
 
 func deleteCommand() *cobra.Command {
@@ -103,13 +104,13 @@ type deletion struct {
 func (d *deletions) warnings(counts map[string]int64) Warnings {
 	warnings := Warnings{}
 	for _, topic := range d.Topics {
-		undo := undoImpossible
+		undo := removal.UndoImpossible
 		if topic.Undo {
-			undo = undoPossible
+			undo = removal.UndoPossible
 		}
 		if count := counts[topic.Topic]; count > 0 && topic.Error == "" {
 			warnings[topic.Topic] = []string{"removed " + human.Count(int(count), "record") + "; " +
-				undo.text("`firn undo topic "+topic.Topic+"` brings them back")}
+				undo.Text("`firn undo topic "+topic.Topic+"` brings them back")}
 		}
 	}
 	return warnings

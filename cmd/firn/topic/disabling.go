@@ -6,6 +6,7 @@ import (
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/cmd/firn/cli"
 	"github.com/firnlog/firn/internal/human"
+	"github.com/firnlog/firn/internal/removal"
 	"github.com/firnlog/firn/internal/settings"
 )
 
@@ -18,12 +19,11 @@ func (c Change) warnOfDisabling(client *cli.Session, server *cli.HTTPFlag, names
 	}
 	client = client.Within(countTimeout)
 	defer client.Cancel(nil)
-	topics, _ := describeSettings(client, client, names, retentionSettings()) // Change.Warnings reports the failure
+	topics, _ := describeSettings(client, client, names, removal.Settings()) // Change.Warnings reports the failure
 	remoteOnly := map[string]int{}
 	for _, topic := range topics {
 		before, after := c.apply(topic.Configs)
-		if settings.IsTiered(before) && !settings.IsTiered(after) &&
-			tightened(before, after) == (limits{unlimited, unlimited}) {
+		if settings.IsTiered(before) && !settings.IsTiered(after) && !removal.Tightened(before, after).Any() {
 			remoteOnly[topic.ResourceName] = 0
 		}
 	}

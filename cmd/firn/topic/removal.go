@@ -6,18 +6,17 @@ import (
 	"io"
 	"slices"
 	"sync"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn/cmd/firn/cli"
+	"github.com/firnlog/firn/internal/removal"
 	"github.com/firnlog/firn/internal/settings"
 )
 
-// countTimeout limits the time to count the records that a change removes, so that an operator can still shorten
-// retention during an outage.
-const countTimeout = 10 * time.Second
+// countTimeout limits each check that precedes a change.
+const countTimeout = removal.Timeout
 
 // Warnings maps topic names to warning lines for stderr. The key "" holds warnings about the command as a whole.
 type Warnings map[string][]string
@@ -40,7 +39,7 @@ func (w Warnings) Print(out io.Writer) {
 // a warning.
 func (c Change) Warnings(client *cli.Session, server *cli.HTTPFlag, names []string) Warnings {
 	warnings := Warnings{}
-	if !slices.ContainsFunc(retentionSettings(), c.touches) {
+	if !slices.ContainsFunc(removal.Settings(), c.touches) {
 		return warnings
 	}
 	client = client.Within(countTimeout)
@@ -50,14 +49,14 @@ func (c Change) Warnings(client *cli.Session, server *cli.HTTPFlag, names []stri
 	if c.Source == kmsg.ConfigSourceDynamicBrokerConfig {
 		broker = client.Broker(int(c.Broker))
 	}
-	topics, err := describeSettings(client, broker, names, append(retentionSettings(), settings.UndoMs))
+	topics, err := describeSettings(client, broker, names, append(removal.Settings(), settings.UndoMs))
 	if err == nil {
 		c.static, err = c.fallbackRetention(client)
 	}
 	if err != nil {
 		warnings[""] = append(warnings[""], unchecked+err.Error())
 	}
-	lowered, advice, undo := map[limits][]string{}, map[string]string{}, newUndoCheck(client)
+	lowered, advice, undo := map[removal.Limits][]string{}, map[string]string{}, newUndoCheck(client)
 	for _, topic := range topics {
 		name := topic.ResourceName
 		if err := kerr.ErrorForCode(topic.ErrorCode); err != nil {
@@ -65,18 +64,15 @@ func (c Change) Warnings(client *cli.Session, server *cli.HTTPFlag, names []stri
 			continue
 		}
 		before, after := c.apply(topic.Configs)
-		if limit := tightened(before, after); limit != (limits{unlimited, unlimited}) {
+		if limit := removal.Tightened(before, after); limit.Any() {
 			lowered[limit] = append(lowered[limit], name)
-			advice[name] = revertAdvice(name, before, after, undo.possible(name, c.overrides(topic.Configs)))
+			advice[name] = removal.RevertAdvice(name, before, after, undo.possible(name, c.overrides(topic.Configs)))
 		}
 	}
 	for limit, names := range lowered {
 		for name, count := range countRemoved(client, server, limit, names) {
-			switch {
-			case count.marked+count.later > 0 && count.err == nil:
-				warnings[name] = []string{count.text(limit, c.DryRun), advice[name], count.trimAdvice(name, limit)}
-			case count.removed > 0 || count.atLeast || count.err != nil:
-				warnings[name] = []string{count.text(limit, c.DryRun), advice[name]}
+			if lines := count.Warnings(name, limit, c.DryRun, advice[name]); lines != nil {
+				warnings[name] = lines
 			}
 		}
 	}
@@ -153,36 +149,6 @@ func (c Change) overrides(configs []kmsg.DescribeConfigsResponseResourceConfig) 
 	return own
 }
 
-func revertAdvice(topic string, before, after map[string]string, undo undoOutlook) string {
-	revert := "firn topic alter " + topic
-	for _, name := range retentionSettings() {
-		if before[name] != after[name] && before[name] != "" {
-			revert += " -c " + name + "=" + before[name]
-		}
-	}
-	return "to keep them, run `" + revert + "` before the next retention check; after it, " +
-		undo.text("run that and `firn undo records "+topic+"`")
-}
-
-// undoOutlook indicates whether `firn undo` can bring removed records back.
-type undoOutlook int
-
-const (
-	undoUnknown undoOutlook = iota
-	undoImpossible
-	undoPossible
-)
-
-func (u undoOutlook) text(how string) string {
-	switch u {
-	case undoPossible:
-		return how + " within the time that `firn undo list` shows"
-	case undoImpossible:
-		return "they cannot be brought back"
-	}
-	return "`firn undo list` shows whether they can be brought back"
-}
-
 // undoCheck lazily reads and caches the cluster state that decides whether an undo is possible.
 type undoCheck struct {
 	isKafka func() bool
@@ -199,9 +165,9 @@ func newUndoCheck(client *cli.Session) undoCheck {
 	}
 }
 
-func (u undoCheck) possible(topic string, overrides map[string]string) undoOutlook {
+func (u undoCheck) possible(topic string, overrides map[string]string) removal.Undo {
 	if !settings.IsTiered(overrides) || u.isKafka() {
-		return undoImpossible
+		return removal.UndoImpossible
 	}
 	known := true
 	undo := settings.UndoOf(topic, overrides, func(name string) (value string, explicit bool) {
@@ -213,9 +179,9 @@ func (u undoCheck) possible(topic string, overrides map[string]string) undoOutlo
 	})
 	switch {
 	case !known:
-		return undoUnknown
+		return removal.UndoUnknown
 	case undo.On():
-		return undoPossible
+		return removal.UndoPossible
 	}
-	return undoImpossible
+	return removal.UndoImpossible
 }

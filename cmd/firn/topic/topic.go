@@ -3,7 +3,6 @@ package topic
 import (
 	"fmt"
 	"io"
-	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -39,27 +38,12 @@ func ParseConfigs(texts []string) (map[string]string, error) {
 		if _, twice := configs[key]; twice {
 			return nil, fmt.Errorf("setting %s is given twice", key)
 		}
-		err := checkNotSeconds(key, strings.TrimSpace(value))
-		if err != nil {
+		var err error
+		if configs[key], err = settings.Typed(key, value); err != nil {
 			return nil, err
-		}
-		if configs[key], err = settings.PlainNumber(key, strings.TrimSpace(value)); err != nil {
-			return nil, fmt.Errorf("%s: %w", key, err)
 		}
 	}
 	return configs, nil
-}
-
-// checkNotSeconds rejects a retention without a unit that was probably given in seconds: read as seconds it is a whole
-// number of days, but read as milliseconds not even a whole number of minutes.
-func checkNotSeconds(name, value string) error {
-	const daySeconds, minuteMs = 86_400, 60_000
-	n, err := strconv.ParseInt(value, 10, 64)
-	if !strings.HasSuffix(name, retentionMs) || err != nil || n <= 0 || n%daySeconds != 0 || n%minuteMs == 0 {
-		return nil
-	}
-	return fmt.Errorf("%s is in milliseconds, so %d is only %s: write %dd, or %[2]dms if you mean that", name, n,
-		ageText(n), n/daySeconds)
 }
 
 // topicOutcomes is the result of `topic alter`.

@@ -16,6 +16,7 @@ import (
 	"github.com/firnlog/firn/cmd/firn/cli"
 	"github.com/firnlog/firn/internal/human"
 	"github.com/firnlog/firn/internal/records"
+	"github.com/firnlog/firn/internal/removal"
 )
 
 // trimmed is the result of `topic trim`.
@@ -124,8 +125,9 @@ func (t *trimmed) plan(client *cli.Session, partitions []int32, kept records.Off
 		if kept.From.Kind == records.AtTimestamp {
 			keeps := func(ms int64) bool { return ms >= kept.From.Value }
 			// Records without a timestamp may lie between a newer marker and the first record that the lookup finds.
-			since := max(kept.From.Value, 0) - markerGrace.Milliseconds()
-			bounds.FromTime, _, err = firstKeptMarker(client, topics[t.Topic], p.Partition, since, bounds.FromTime)
+			since := max(kept.From.Value, 0) - removal.MarkerGrace.Milliseconds()
+			leader := client.Broker(int(topics[t.Topic].Partitions[p.Partition].Leader))
+			bounds.FromTime, _, err = removal.FirstKeptMarker(client.Ctx, leader, t.Topic, p.Partition, since, bounds.FromTime)
 			if err != nil {
 				return fmt.Errorf("find the offset of that time in partition %d: %w", p.Partition, err)
 			}
@@ -189,7 +191,7 @@ func (t *trimmed) warnings(client *cli.Session, dryRun bool) Warnings {
 	}
 	client = client.Within(countTimeout)
 	defer client.Cancel(nil)
-	verb, undo := "removed", undoUnknown
+	verb, undo := "removed", removal.UndoUnknown
 	if dryRun {
 		verb = "would remove"
 	}
@@ -197,7 +199,7 @@ func (t *trimmed) warnings(client *cli.Session, dryRun bool) Warnings {
 		undo = newUndoCheck(client).possible(t.Topic, Change{}.overrides(configs))
 	}
 	return Warnings{t.Topic: {fmt.Sprintf("%s %s; %s", verb, human.Count(int(removed), "record"),
-		undo.text("`firn undo records "+t.Topic+"` brings them back"))}}
+		undo.Text("`firn undo records "+t.Topic+"` brings them back"))}}
 }
 
 func (t *trimmed) WriteText(w io.Writer) error {
