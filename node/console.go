@@ -60,7 +60,9 @@ func apiRoutes(b *base.Base, h *history, p *partitions, deps Dependencies) []cal
 		p.reports.health.Routes(), p.reports.compaction.Routes(), p.reports.tier.Routes(), pins.Routes(),
 		(&overview.API{Cluster: cluster}).Routes(), overview.Scrub{Cluster: cluster}.Routes(),
 		overview.Node{ID: cfg.NodeID, Image: b.Meta.Image, Layers: b.Layers, PProf: cfg.PProf}.Routes(),
-		(&topics.API{Cluster: cluster, Layers: b.Layers, DeleteEnable: cfg.Topics.DeleteEnable}).Routes(),
+		(&topics.API{
+			Cluster: cluster, Layers: b.Layers, PlainBytes: p.reports.tier.PlainBytes, DeleteEnable: cfg.Topics.DeleteEnable,
+		}).Routes(),
 		(&undo.API{
 			Metadata: b.Meta, Records: p.reports.hidden, SavedOffsets: b.Meta.SavedOffsets,
 			Place:    placement{room: b.Logs.RoomForLogs}.Place,

@@ -72,11 +72,12 @@ func rowsOf(c *call.Caller, img *image.Image, groups []survey.Group, logs *surve
 			one.partitions = append(one.partitions, view.GroupPartition{
 				Topic: at.Topic, Partition: at.Partition, Committed: at.Offset, Start: log.Start, End: log.End, Lag: lag,
 			})
-			if one.Lag += max(lag, 0); at.Offset >= 0 {
-				topics[at.Topic] = true
+			if at.Offset >= 0 {
+				one.Lag, topics[at.Topic] = survey.Sum(one.Lag, lag), true
 			}
 		}
-		if one.Topics = len(topics); !c.SeesGroup(group.Name) {
+		// A group that has partitions, but no committed offset yet, may be anywhere in them.
+		if one.Topics = len(topics); !c.SeesGroup(group.Name) || one.Topics == 0 && len(one.partitions) > 0 {
 			one.Lag = -1
 		}
 		rows[i] = one
@@ -132,5 +133,8 @@ func addAges(ctx context.Context, look *survey.Look, rows []*row) {
 				one.LagSeconds = max(one.LagSeconds, p.LagSeconds)
 			}
 		}
+		one.AtLeast = one.LagSeconds >= 0 && slices.ContainsFunc(one.partitions, func(p view.GroupPartition) bool {
+			return p.AtLeast || p.LagSeconds < 0 && p.Committed >= 0
+		})
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/settings"
+	"github.com/firnlog/firn/internal/verdict"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/manifest"
 )
@@ -125,11 +126,14 @@ func (a *API) rowOf(topic *image.Topic, logs *survey.Logs, risk *survey.Risk, in
 	for i, p := range topic.Partitions {
 		log := logs.Of(topic.ID, int32(i))
 		one := view.HistoryUse{
-			LocalBytes: max(log.Bytes, 0), UploadLagBytes: log.UploadLagBytes, Uploads: float64(log.Uploads) * hoursOfAMonth,
+			LocalBytes: log.Bytes, UploadLagBytes: log.UploadLagBytes, Uploads: float64(log.Uploads) * hoursOfAMonth,
+		}
+		if log.Bytes < 0 {
+			one.UploadLagBytes = -1
 		}
 		if p.Tier != nil {
 			one.RemoteBytes, one.Objects = p.Tier.Bytes, p.Tier.Segments
-			one.PlainBytes = a.Tier.plainBytes(kafka.TopicIDPartition{ID: topic.ID, Partition: int32(i)}, p.Tier)
+			one.PlainBytes = a.Tier.PlainBytes(kafka.TopicIDPartition{ID: topic.ID, Partition: int32(i)}, p.Tier)
 		}
 		add(&use, one)
 	}
@@ -138,6 +142,7 @@ func (a *API) rowOf(topic *image.Topic, logs *survey.Logs, risk *survey.Risk, in
 		HistoryRow: view.HistoryRow{
 			Name: topic.Name, Use: use, Oldest: -1, LocalFrom: -1, RemoteUntil: -1, Newest: -1,
 			AtRiskMs: risk.TopicAgeMs(topic), State: risk.TopicState(topic.Name),
+			Findings: risk.Facts.Count(verdict.ObjectsDamaged, topic.Name),
 		},
 		topic: topic,
 	}
@@ -147,8 +152,8 @@ func add(sum *view.HistoryUse, use view.HistoryUse) {
 	sum.RemoteBytes += use.RemoteBytes
 	sum.IndexBytes += use.IndexBytes
 	sum.PlainBytes += use.PlainBytes
-	sum.LocalBytes += use.LocalBytes
-	sum.UploadLagBytes += use.UploadLagBytes
+	sum.LocalBytes = survey.Sum(sum.LocalBytes, use.LocalBytes)
+	sum.UploadLagBytes = survey.Sum(sum.UploadLagBytes, use.UploadLagBytes)
 	sum.Objects += use.Objects
 	sum.Uploads += use.Uploads
 }
@@ -173,14 +178,16 @@ func (a *API) complete(ctx context.Context, rows []*row, logs *survey.Logs) (ver
 		pinned[pin.TopicID]++
 	}
 	for _, finding := range last.Findings {
-		found[finding.Topic]++
+		if !finding.Resolved {
+			found[finding.Topic]++
+		}
 	}
 	unlisted := -int64(len(last.Findings))
 	for _, count := range last.Found {
 		unlisted += count
 	}
 	for _, one := range rows {
-		one.Pins, one.Findings = pinned[one.topic.ID.String()], found[one.Name]
+		one.Pins, one.Findings = pinned[one.topic.ID.String()], max(one.Findings, found[one.Name])
 		named := len(last.Topics) == 0 || slices.Contains(last.Topics, one.Name)
 		known := unlisted <= 0 || one.Findings > 0 // otherwise the unlisted findings may be in this topic
 		if named && known && verifiedAt != 0 && a.hadObjects(one.topic, last.StartedAt) {

@@ -6,8 +6,8 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// plainBytes returns the size of a partition's remote batches before packing. It does not access the bucket.
-func (t *Tier) plainBytes(tp kafka.TopicIDPartition, tier *image.TierState) int64 {
+// PlainBytes returns the size of a partition's remote batches before packing. It does not access the bucket.
+func (t *Tier) PlainBytes(tp kafka.TopicIDPartition, tier *image.TierState) int64 {
 	if tier.Segments == 0 {
 		return 0
 	}

@@ -37,8 +37,8 @@ func TestPlainBytesAreScannedOnce(t *testing.T) {
 	state, source := &image.TierState{End: 10, Segments: 1, Bytes: 100}, &countedMetadata{}
 	tier := &Tier{Manifests: manifest.New(manifest.Options{Source: source})}
 	tp := kafka.TopicIDPartition{ID: kafka.UUID{1}}
-	tier.plainBytes(tp, state)
-	if got := tier.plainBytes(tp, state); got != 700 || source.scans != 1 {
+	tier.PlainBytes(tp, state)
+	if got := tier.PlainBytes(tp, state); got != 700 || source.scans != 1 {
 		t.Errorf("%d plain bytes after %d scans", got, source.scans)
 	}
 }

@@ -159,7 +159,7 @@ func (t *Tier) tierPartition(topic *image.Topic, partition int32) view.TierParti
 	answer := view.TierPartition{
 		Topic: topic.Name, TopicID: topic.ID.String(), Partition: partition, Attached: topic.Attached(),
 		Start: spec.Tier.Start, End: spec.Tier.End, Segments: spec.Tier.Segments, Bytes: spec.Tier.Bytes,
-		PlainBytes: t.plainBytes(kafka.TopicIDPartition{ID: topic.ID, Partition: partition}, spec.Tier),
+		PlainBytes: t.PlainBytes(kafka.TopicIDPartition{ID: topic.ID, Partition: partition}, spec.Tier),
 		Leader:     int32(spec.Leader), LeaderEpoch: int32(spec.Epoch),
 		LogStart: -1, LocalStart: -1, HighWatermark: -1, LogEnd: -1, LocalBytes: -1, UploadLagBytes: -1,
 	}

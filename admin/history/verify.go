@@ -150,10 +150,27 @@ func (t *Tier) ownVerification() view.Verification {
 		shown.Found[string(kind)] = count
 	}
 	for _, f := range progress.Findings {
-		shown.Findings = append(shown.Findings, view.Finding{
+		finding := view.Finding{
 			Kind: string(f.Kind), Topic: f.Topic, Partition: f.Partition, BaseOffset: f.BaseOffset, EndOffset: f.EndOffset,
-			Key: f.Key, Detail: f.Detail,
-		})
+			Key: f.Key, Detail: f.Detail, Resolved: t.Verifier.Resolved(f),
+		}
+		if !finding.Resolved {
+			finding.Advice = adviceOn(&f)
+		}
+		shown.Findings = append(shown.Findings, finding)
 	}
 	return shown
+}
+
+func adviceOn(f *verify.Finding) string {
+	switch {
+	case f.Kind == verify.Unknown:
+		return "No partition needs an unknown object, and firn never deletes one. Delete it if nothing else needs it."
+	case f.Kind == verify.Lost:
+		return "Records that were corrupt before their upload cannot be repaired. Produce them again from their source."
+	case f.Topic == "": // part of a checkpoint or of the backup
+		return ""
+	}
+	return "The leader uploads what an in-sync replica still has. If an object stays damaged, put it back from a backup " +
+		"or an earlier object version, and verify again. To give its records up, use `firn topic trim` and `firn undo drop`."
 }

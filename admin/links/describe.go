@@ -105,7 +105,7 @@ func withoutController(img *image.Image, cause error) (all []link.Status) {
 }
 
 func describe(img *image.Image, s *link.Status, sees health.Sight) view.Link {
-	return view.Link{
+	shown := view.Link{
 		Name: s.Link.Name, Source: s.Link.SourceCluster, Options: optionsOf(&s.Link), State: string(s.State),
 		Reason: withoutCode(s.Error), Progress: view.LinkProgress(s.Progress), ContactAt: s.ContactAt,
 		ThrottledMs: s.Throttled.Milliseconds(),
@@ -141,6 +141,8 @@ func describe(img *image.Image, s *link.Status, sees health.Sight) view.Link {
 			return "topic " + w.Topic + ": " + withoutCode(w.Text), sees.Topic(w.Topic)
 		}),
 	}
+	shown.Summary = shown.Summarize()
+	return shown
 }
 
 // visible converts the items that the caller may see. The result is never nil.

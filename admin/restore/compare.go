@@ -10,6 +10,7 @@ import (
 	"github.com/firnlog/firn/admin/survey"
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/verdict"
 	"github.com/firnlog/firn/metastore/image"
 	planning "github.com/firnlog/firn/tiering/restore"
 )
@@ -21,7 +22,7 @@ type row struct {
 }
 
 // compareTopics compares a restore plan with the cluster's current topics. It returns rows for the topics for which
-// counts returns true, largest loss first.
+// counts returns true.
 func compareTopics(plan *planning.Plan, img *image.Image, logs *survey.Logs, counts func(string) bool) (rows []*row) {
 	planned, converted := map[kafka.TopicID]*planning.Topic{}, convertedBytes(plan)
 	for i := range plan.Topics {
@@ -50,17 +51,53 @@ func compareTopics(plan *planning.Plan, img *image.Image, logs *survey.Logs, cou
 			if tier := topic.Partitions[i].Tier; tier != nil {
 				end = planning.FirstLost(end, tier.Ceiling, log.End)
 			}
-			if lost := log.Lag(end); lost > 0 {
-				one.Lost += lost
+			lost := log.Lag(end)
+			if one.Lost = survey.Sum(one.Lost, lost); lost > 0 {
 				one.losses = append(one.losses, survey.Place{Topic: topic.Name, Partition: int32(i), Offset: log.End - lost})
 			}
 		}
 		rows = append(rows, one)
 	}
-	slices.SortStableFunc(rows, func(a, b *row) int {
-		return cmp.Or(cmp.Compare(b.Lost, a.Lost), strings.Compare(a.Name, b.Name))
-	})
 	return rows
+}
+
+// judge adds what the nodes know. They may know of corrupt contents, which a plan does not read.
+func (r *row) judge(risk *survey.Risk, estimated bool) {
+	damaged := risk.Facts.Count(verdict.ObjectsDamaged, r.Name)
+	if damaged > r.Damaged {
+		r.Lost = -1
+	}
+	if estimated && r.Lost < 0 {
+		r.Offsets, r.Bytes = -1, -1
+	}
+	r.State, r.Damaged = risk.TopicState(r.Name), damaged
+}
+
+// sortByLoss puts unknown losses first, and then the largest.
+func sortByLoss(rows []*row) {
+	slices.SortFunc(rows, func(a, b *row) int {
+		return cmp.Or(cmp.Compare(uint64(b.Lost), uint64(a.Lost)), strings.Compare(a.Name, b.Name))
+	})
+}
+
+// defectsOf lists the objects that a plan cannot read, and the partitions that it could not check.
+func defectsOf(plan *planning.Plan, counts func(topic string) bool) []view.RestoreDefect {
+	defects := []view.RestoreDefect{}
+	for i := range plan.Topics {
+		topic := &plan.Topics[i]
+		for j := range topic.Partitions {
+			details := topic.Partitions[j].Damaged
+			if why := topic.Partitions[j].Unchecked; why != "" {
+				details = append([]string{"its objects could not be checked: " + why}, details...)
+			}
+			for _, detail := range details {
+				if len(defects) < maxListed && counts(topic.Name) {
+					defects = append(defects, view.RestoreDefect{Topic: topic.Name, Partition: int32(j), Detail: detail})
+				}
+			}
+		}
+	}
+	return defects
 }
 
 // convertedBytes returns, by topic, the bytes that exist only in backup objects, which a restore converts to segments.
@@ -78,14 +115,21 @@ func comingBack(topic *planning.Topic, fate string, converted map[kafka.TopicID]
 	one := &row{RestoreTopic: view.RestoreTopic{Name: topic.Name, Fate: fate, Bytes: converted[topic.ID], LostFrom: -1}}
 	for i := range topic.Partitions {
 		p := &topic.Partitions[i]
-		one.Offsets += p.End - p.VisibleStart()
+		var unreadable int64
+		for _, lost := range p.UnreadableRanges() {
+			unreadable += lost.End - lost.Start
+		}
+		one.Offsets, one.Unreadable = one.Offsets+p.End-p.VisibleStart()-unreadable, one.Unreadable+unreadable
+		if one.Lost = survey.Sum(one.Lost, unreadable); p.Unchecked != "" || p.Incomplete && unreadable == 0 {
+			one.Lost = -1
+		}
 		one.Bytes, one.Damaged = one.Bytes+p.Bytes, one.Damaged+len(p.Damaged)
 	}
 	return one
 }
 
 // withTimes converts rows for the response. It sets each topic's LostFrom to the timestamp of its first lost record,
-// which it gets from the partition leaders.
+// which it gets from the partition leaders. They do not know that of an unreadable record.
 func withTimes(ctx context.Context, look *survey.Look, rows []*row) []view.RestoreTopic {
 	var places []survey.Place
 	for _, one := range rows {
@@ -94,7 +138,7 @@ func withTimes(ctx context.Context, look *survey.Look, rows []*row) []view.Resto
 	stamps, shown := look.Stamps(ctx, places), make([]view.RestoreTopic, len(rows))
 	for i, one := range rows {
 		for _, place := range one.losses {
-			if stamp, known := stamps[place]; known {
+			if stamp, known := stamps[place]; known && one.Lost > 0 && one.Unreadable == 0 {
 				one.LostFrom = survey.Earlier(one.LostFrom, stamp.Ms)
 			}
 		}

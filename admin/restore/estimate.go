@@ -17,6 +17,9 @@ import (
 // is read in full even for one topic.
 const maxQuickPartitions = 200
 
+// maxQuickSegments is the same limit for remote segments, of which one request lists about a thousand.
+const maxQuickSegments = 50_000
+
 // A quick preview falls back to an estimate if replaying the backup's committed offsets would read more objects or
 // bytes than this. An object takes up to two requests.
 const maxQuickObjects, maxQuickBytes = 150, 32 << 20
@@ -33,7 +36,7 @@ func isQuick(risk *survey.Risk) bool {
 func (a *API) readOrEstimate(ctx context.Context, img *image.Image, topics []string, risk *survey.Risk) (
 	*reading, error,
 ) {
-	plan, tiered := &planning.Plan{}, 0
+	plan, tiered, segments := &planning.Plan{}, 0, int64(0)
 	for topic := range img.Topics() {
 		if topic.Attached() {
 			continue
@@ -47,12 +50,12 @@ func (a *API) readOrEstimate(ctx context.Context, img *image.Image, topics []str
 				planned.Partitions[i] = planning.Partition{Start: p.Tier.Start, End: end, Bytes: p.Tier.Bytes}
 				planned.Partitions[i].Undo = p.Tier.Undo.Within(p.Tier.Start, end)
 				planned.Tiered = true
-				tiered++
+				tiered, segments = tiered+1, segments+p.Tier.Segments
 			}
 		}
 		plan.Topics = append(plan.Topics, planned)
 	}
-	if tiered <= maxQuickPartitions && isQuick(risk) {
+	if tiered <= maxQuickPartitions && segments <= maxQuickSegments && isQuick(risk) {
 		return a.read(ctx, img, topics, risk)
 	}
 	switch newest, err := checkpoint.NewestKey(ctx, a.options.Bucket, img.ClusterID); {
@@ -61,5 +64,5 @@ func (a *API) readOrEstimate(ctx context.Context, img *image.Image, topics []str
 	case newest == "":
 		return a.read(ctx, img, topics, risk) // a.read reports why a restore is impossible
 	}
-	return &reading{plan: plan, estimated: true}, nil
+	return &reading{readAt: -1, plan: plan, estimated: true}, nil
 }

@@ -28,8 +28,9 @@ import (
 // again.
 const keptFor = time.Minute
 
-// maxInexact limits the length of view.RestorePoint.Inexact, which could otherwise list every partition.
-const maxInexact = 100
+// maxListed limits the length of view.RestorePoint.Inexact and view.RestorePreview.Defects, which could otherwise list
+// every partition or object.
+const maxListed = 100
 
 // Options configure an API.
 type Options struct {
@@ -56,6 +57,7 @@ type API struct {
 // reading is a restore plan for the preview, either read from the bucket or estimated. A plan from the bucket is cached
 // by metadata index, restore point and topics.
 type reading struct {
+	readAt      int64 // when the bucket was read; −1 in an estimate
 	index       uint64
 	pointAt     int64 // time of the newest restore point, which can change while index does not
 	topics      []string
@@ -76,10 +78,10 @@ func (a *API) Routes() []call.Route {
 		Pattern: "GET " + view.PathRestore, Handler: call.JSON(a.preview),
 		Needs: "Describe on the cluster",
 		Description: "Returns a [RestorePreview], and changes nothing. `topic` (repeatable) selects topics, and " +
-			"`group_page` a page of groups. It costs a listing and a read for each tiered partition; the plan is cached for a " +
-			"minute unless the metadata or the restore point changes. With `quick=true`, it returns an estimate instead if " +
-			"the cluster has more than 200 tiered partitions, or if the committed offsets in the backup take more than 150 " +
-			"objects or 32 MiB to read.",
+			"`group_page` a page of groups. It costs a read and a listing of all objects for each tiered partition. The plan " +
+			"is cached for a minute, unless the metadata or the restore point changes or `fresh=true`. With `quick=true`, it " +
+			"returns an estimate instead if the cluster has more than 200 tiered partitions or 50,000 remote segments, or if " +
+			"the committed offsets in the backup take more than 150 objects or 32 MiB to read.",
 	}}
 }
 
@@ -97,6 +99,9 @@ func (a *API) preview(r *http.Request, c *call.Caller) (shown view.RestorePrevie
 	if r.URL.Query().Get("quick") == "true" {
 		source = a.readOrEstimate
 	}
+	if r.URL.Query().Get("fresh") == "true" {
+		a.forget(r.Context(), func(*reading) bool { return true })
+	}
 	risk := a.options.Risks.Gather(r.Context(), kafka.TopicID{})
 	read, err := source(r.Context(), a.options.Cluster.Image(), named, risk)
 	if err != nil {
@@ -106,8 +111,9 @@ func (a *API) preview(r *http.Request, c *call.Caller) (shown view.RestorePrevie
 	risk.Facts.MergeProblems(&read.facts)
 	shown = view.RestorePreview{
 		Checkpoints: checkpointsOf(read), Impossible: read.impossible, Directory: a.options.Directory,
-		Estimated: read.estimated, ChangelogsAhead: changelogsFor(read.ahead, c.SeesGroup, c.SeesTopic),
-		Point: pointOf(read, risk, c.SeesTopic), Risk: risk.View(c.SeesTopic), VerifiedAt: risk.VerifiedAt,
+		ReadAt: read.readAt, Estimated: read.estimated,
+		ChangelogsAhead: changelogsFor(read.ahead, c.SeesGroup, c.SeesTopic),
+		Point:           pointOf(read, risk, c.SeesTopic), Risk: risk.View(c.SeesTopic), VerifiedAt: risk.VerifiedAt,
 	}
 	plan := &planning.Plan{}
 	if read.plan != nil {
@@ -130,10 +136,13 @@ func (a *API) preview(r *http.Request, c *call.Caller) (shown view.RestorePrevie
 	rows := compareTopics(plan, look.Image, look.AllLogs(r.Context(), survey.Bounds), counts)
 	for _, one := range rows {
 		if one.Fate == "restored" {
-			one.State, one.Damaged = risk.TopicState(one.Name), risk.Facts.Count(verdict.ObjectsDamaged, one.Name)
+			one.judge(risk, read.estimated)
 		}
-		shown.Lost, shown.Damaged = shown.Lost+one.Lost, shown.Damaged+one.Damaged
+		shown.Lost, shown.Damaged = survey.Sum(shown.Lost, one.Lost), shown.Damaged+one.Damaged
+		shown.Unreadable += one.Unreadable
 	}
+	sortByLoss(rows)
+	shown.Defects = defectsOf(plan, counts)
 	fits := call.Search(r)
 	rows, shown.Page, err = call.Cut(r, "page", slices.DeleteFunc(rows, func(one *row) bool { return !fits(one.Name) }))
 	shown.Topics, shown.Silent = withTimes(r.Context(), look, rows), look.Silent()
@@ -151,11 +160,13 @@ func (a *API) read(ctx context.Context, img *image.Image, topics []string, risk 
 		slices.Equal(a.last.topics, topics) {
 		return a.last, nil
 	}
-	read := &reading{index: img.Index, pointAt: risk.Point.At, topics: topics}
+	read := &reading{readAt: time.Now().UnixMilli(), index: img.Index, pointAt: risk.Point.At, topics: topics}
 	var err error
 	if read.checkpoints, err = checkpoint.List(ctx, a.options.Bucket, img.ClusterID); err == nil {
-		read.plan, err = planning.MakePlan(ctx,
-			planning.Options{Bucket: a.options.Bucket, Cluster: img.ClusterID, Topics: topics, Backup: a.options.Replay})
+		read.plan, err = planning.PlanOrSalvage(ctx, planning.Options{
+			Bucket: a.options.Bucket, Cluster: img.ClusterID, Topics: topics, Backup: a.options.Replay,
+			Check: planning.NewChecker(nil),
+		})
 	}
 	if err == nil {
 		read.facts = *read.plan.Facts()
@@ -176,19 +187,20 @@ func (a *API) read(ctx context.Context, img *image.Image, topics []string, risk 
 		return nil, call.Reject(http.StatusServiceUnavailable, "read the bucket: %w", err)
 	}
 	a.last = read
-	index, pointAt := read.index, read.pointAt // copied, so that the timer does not keep a replaced plan in memory
-	time.AfterFunc(keptFor, func() { a.forget(index, pointAt) })
+	readAt := read.readAt // copied, so that the timer does not keep a replaced plan in memory
+	time.AfterFunc(keptFor, func() {
+		a.forget(context.Background(), func(last *reading) bool { return last.readAt == readAt })
+	})
 	return read, nil
 }
 
-// forget drops the cached plan if it still matches index and pointAt. This frees the manifests of all partitions, which
-// the plan holds.
-func (a *API) forget(index uint64, pointAt int64) {
-	if a.reading.Enter(context.Background()) != nil {
+// forget drops the cached plan if it is outdated. This frees the manifests of all partitions, which the plan holds.
+func (a *API) forget(ctx context.Context, outdated func(*reading) bool) {
+	if a.reading.Enter(ctx) != nil {
 		return
 	}
 	defer a.reading.Leave()
-	if a.last != nil && a.last.index == index && a.last.pointAt == pointAt {
+	if a.last != nil && outdated(a.last) {
 		a.last = nil
 	}
 }
@@ -204,7 +216,7 @@ func pointOf(read *reading, risk *survey.Risk, seesTopic func(string) bool) *vie
 	b := read.plan.Backup
 	point := &view.RestorePoint{At: b.Point.At, Exact: b.Exact(), Inexact: []view.RestoreInexact{}}
 	for _, one := range b.Inexact {
-		if len(point.Inexact) < maxInexact && seesTopic(one.Topic) {
+		if len(point.Inexact) < maxListed && seesTopic(one.Topic) {
 			point.Inexact = append(point.Inexact, view.RestoreInexact(one))
 		}
 	}

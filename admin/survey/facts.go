@@ -84,6 +84,14 @@ func Earlier(a, b int64) int64 {
 	return min(a, b)
 }
 
+// Sum adds two amounts. The result is −1, which means unknown, if either is.
+func Sum(a, b int64) int64 {
+	if a < 0 || b < 0 {
+		return -1
+	}
+	return a + b
+}
+
 type groupsQuestion struct {
 	Topic string // if set, return only this topic's offsets, and only the groups that have any
 	Bare  bool   // return only names and offsets, which takes one pass over the coordinator state instead of three

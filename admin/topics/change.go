@@ -13,6 +13,7 @@ import (
 	"github.com/firnlog/firn/broker/auth/acl"
 	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/settings"
 )
 
 // changeTimeoutMs is the timeout sent in Kafka requests that change topics. It is below the HTTP request's timeout, so
@@ -25,6 +26,9 @@ func create(r *http.Request, c *call.Caller) (done view.Done, err error) {
 	}
 	var asked view.NewTopic
 	if err := call.Read(r, &asked); err != nil {
+		return done, err
+	}
+	if err := settings.PlainNumbers(asked.Settings); err != nil {
 		return done, err
 	}
 	topic := kmsg.CreateTopicsRequestTopic{

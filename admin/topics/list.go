@@ -83,7 +83,7 @@ func rowsOf(c *call.Caller, topics []*image.Topic, groups []survey.Group, logs *
 				one.lags = append(one.lags, view.GroupLag{Group: group.Name})
 			}
 			last := &one.lags[len(one.lags)-1]
-			last.Lag += max(group.Lag(at, logs.Of(one.topic.ID, at.Partition)), 0)
+			last.Lag = survey.Sum(last.Lag, group.Lag(at, logs.Of(one.topic.ID, at.Partition)))
 			one.highestLag = max(one.highestLag, last.Lag)
 		}
 	}
@@ -109,7 +109,10 @@ func sums(topic *image.Topic, logs *survey.Logs) view.TopicRow {
 			sum.RemoteBytes += p.Tier.Bytes
 		}
 		log := logs.Of(topic.ID, int32(i))
-		sum.Offsets, sum.LocalBytes = sum.Offsets+max(log.Lag(0), 0), sum.LocalBytes+max(log.Bytes, 0)
+		sum.Offsets, sum.LocalBytes = survey.Sum(sum.Offsets, log.Lag(0)), survey.Sum(sum.LocalBytes, log.Bytes)
+	}
+	if sum.Offsets < 0 {
+		sum.Rate = -1
 	}
 	return sum
 }

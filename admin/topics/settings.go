@@ -65,13 +65,28 @@ func originOf(source settings.Source) string {
 
 // alterSettings changes a topic's settings. The controller writes the audit log line.
 func (a *API) alterSettings(r *http.Request, c *call.Caller) (shown view.TopicSettings, err error) {
+	asked, err := readChange(r, c)
+	if err == nil {
+		err = settings.PlainNumbers(asked.Set)
+	}
+	if err == nil {
+		err = sendChange(r, c, asked, false)
+	}
+	if err != nil {
+		return shown, err
+	}
+	return a.settings(r, c)
+}
+
+func readChange(r *http.Request, c *call.Caller) (asked view.SettingsChange, err error) {
 	if err := c.Need(access.AlterConfigs, acl.Topic(r.PathValue("topic"))); err != nil {
-		return shown, err
+		return asked, err
 	}
-	var asked view.SettingsChange
-	if err := call.Read(r, &asked); err != nil {
-		return shown, err
-	}
+	err = call.Read(r, &asked)
+	return asked, err
+}
+
+func sendChange(r *http.Request, c *call.Caller, asked view.SettingsChange, validateOnly bool) error {
 	resource := kmsg.IncrementalAlterConfigsRequestResource{
 		ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: r.PathValue("topic"),
 	}
@@ -85,16 +100,15 @@ func (a *API) alterSettings(r *http.Request, c *call.Caller) (shown view.TopicSe
 			kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: name, Op: kmsg.IncrementalAlterConfigOpDelete})
 	}
 	if len(resource.Configs) == 0 {
-		return shown, call.Reject(http.StatusBadRequest, `the request names no setting: send {"set":{"retention.ms":"…"}}`)
+		return call.Reject(http.StatusBadRequest, `the request names no setting: send {"set":{"retention.ms":"…"}}`)
 	}
 	response, err := call.Ask[*kmsg.IncrementalAlterConfigsResponse](r.Context(), c, c.Here(), 1,
-		&kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{resource}})
+		&kmsg.IncrementalAlterConfigsRequest{
+			Resources: []kmsg.IncrementalAlterConfigsRequestResource{resource}, ValidateOnly: validateOnly,
+		})
 	if err != nil {
-		return shown, err
+		return err
 	}
 	answer, err := call.Only(response.Resources)
-	if err = cmp.Or(err, call.KafkaError(answer.ErrorCode, answer.ErrorMessage)); err != nil {
-		return shown, err
-	}
-	return a.settings(r, c)
+	return cmp.Or(err, call.KafkaError(answer.ErrorCode, answer.ErrorMessage))
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/firnlog/firn/admin/call"
 	"github.com/firnlog/firn/admin/survey"
 	"github.com/firnlog/firn/admin/view"
+	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/image"
 )
@@ -16,6 +17,8 @@ type API struct {
 	Cluster survey.Cluster
 	// Layers returns the broker settings from which topics inherit their defaults.
 	Layers func(*image.Image) settings.BrokerLayers
+	// PlainBytes returns the size of a partition's remote batches before packing.
+	PlainBytes func(kafka.TopicIDPartition, *image.TierState) int64
 	// DeleteEnable is this node's value of delete.topic.enable.
 	DeleteEnable bool
 }
@@ -73,7 +76,12 @@ func (a *API) Routes() []call.Route {
 		{
 			Pattern: "PATCH " + one + "/settings", Handler: call.JSON(a.alterSettings),
 			Needs:       "AlterConfigs on the topic",
-			Description: "Applies a [SettingsChange] and returns [TopicSettings].",
+			Description: "Applies a [SettingsChange] and returns [TopicSettings]. Times and sizes may have units.",
+		},
+		{
+			Pattern: "POST " + one + "/settings/preview", Handler: call.JSON(a.previewSettings),
+			Needs:       "AlterConfigs on the topic",
+			Description: "Validates a [SettingsChange] and returns a [SettingsPreview]. It changes nothing.",
 		},
 	}
 }

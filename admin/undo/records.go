@@ -15,6 +15,7 @@ import (
 	"github.com/firnlog/firn/admin/hidden"
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/cluster/tables"
+	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/image"
 )
 
@@ -94,16 +95,19 @@ func (a *API) tableGaps(ctx context.Context, img *image.Image, topic *image.Topi
 }
 
 // changeSettings applies settings to a topic, with the caller's permissions.
-func changeSettings(ctx context.Context, c *call.Caller, topic string, settings map[string]string) error {
-	if len(settings) == 0 {
+func changeSettings(ctx context.Context, c *call.Caller, topic string, values map[string]string) error {
+	if len(values) == 0 {
 		return nil
+	}
+	if err := settings.PlainNumbers(values); err != nil {
+		return err
 	}
 	resource := kmsg.IncrementalAlterConfigsRequestResource{
 		ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic,
 	}
-	for _, name := range slices.Sorted(maps.Keys(settings)) {
+	for _, name := range slices.Sorted(maps.Keys(values)) {
 		resource.Configs = append(resource.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{
-			Name: name, Op: kmsg.IncrementalAlterConfigOpSet, Value: new(settings[name]),
+			Name: name, Op: kmsg.IncrementalAlterConfigOpSet, Value: new(values[name]),
 		})
 	}
 	response, err := call.Ask[*kmsg.IncrementalAlterConfigsResponse](ctx, c, c.Here(), 1,

@@ -20,9 +20,12 @@ type GroupRow struct {
 	Members int    `json:"members"` // -1 without Describe on the group
 	// Number of topics with committed offsets, among those that the caller may describe; 0 without Describe on the group.
 	Topics int `json:"topics"`
-	// Total lag in offsets, in the topics that the caller may describe; -1 without Describe on the group.
+	// Total lag in offsets, in the topics that the caller may describe. It is -1 without Describe on the group, if a
+	// leader has not responded, or if the group has partitions but no committed offset.
 	Lag        int64   `json:"lag,string"`
 	LagSeconds float64 `json:"lag_seconds"` // age of the oldest unconsumed record; -1 if unknown
+	// True if `lag_seconds` is only a lower bound, because that of a partition is one, or is unknown.
+	AtLeast bool `json:"at_least"`
 }
 
 // Group describes a group, its members and its offsets.

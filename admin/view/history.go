@@ -56,8 +56,8 @@ type StoreRequests struct {
 type HistoryUse struct {
 	RemoteBytes    int64   `json:"remote_bytes"`     // size in the bucket
 	PlainBytes     int64   `json:"plain_bytes"`      // size of the remote batches before packing
-	LocalBytes     int64   `json:"local_bytes"`      // size on the leaders' disks
-	UploadLagBytes int64   `json:"upload_lag_bytes"` // size of the sealed segments that are not uploaded yet
+	LocalBytes     int64   `json:"local_bytes"`      // size on the leaders' disks; -1 if a leader is silent
+	UploadLagBytes int64   `json:"upload_lag_bytes"` // size of the sealed segments that await their upload, or -1
 	Objects        int64   `json:"objects"`          // number of remote segments
 	Uploads        float64 `json:"uploads"`          // uploads per month, at the rate of the last hour
 	Cost           float64 `json:"cost"`             // monthly cost of storage and uploads; -1 without prices
@@ -80,7 +80,8 @@ type HistoryRow struct {
 	// When the last verification ended, if it ran to completion and covered objects of the topic; otherwise 0. It may have
 	// found problems: see `findings`.
 	VerifiedAt int64 `json:"verified_at"`
-	// Number of problems that the last verification found in the topic, among its first 1,000 findings.
+	// Number of the topic's unresolved problems: those among the first 1,000 findings of the last verification, or the
+	// damaged objects that the nodes know of.
 	Findings int `json:"findings"`
 }
 

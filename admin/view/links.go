@@ -1,5 +1,7 @@
 package view
 
+import "fmt"
+
 // PathLinks is the path of the routes about cluster links.
 const PathLinks = "/api/v1/links"
 
@@ -74,6 +76,7 @@ type Link struct {
 	Deleted bool `json:"deleted,omitempty"`
 	// The state of the topic that most needs attention, or `unknown` if the controller does not respond.
 	State       string       `json:"state"`
+	Summary     string       `json:"summary"`          // the state in words, such as `1 of 7 topics paused`
 	Reason      string       `json:"reason,omitempty"` // an error that affects the whole link
 	Progress    LinkProgress `json:"progress"`
 	ContactAt   int64        `json:"contact_at"`   // time of the source's last response, or 0
@@ -236,4 +239,18 @@ type LinkUserResult struct {
 	// `added`, `replaced`, `unchanged`, `skipped` if the user already has other credentials here, or `deleted` if a
 	// replaced user lacks the mechanism at the source.
 	Result string `json:"result"`
+}
+
+// Summarize returns the text of Summary. Commands call it too, because a node of the previous release omits the field.
+func (l *Link) Summarize() string {
+	inState := 0
+	for i := range l.Topics {
+		if l.Topics[i].State == l.State {
+			inState++
+		}
+	}
+	if inState > 0 && inState < len(l.Topics) {
+		return fmt.Sprintf("%d of %d topics %s", inState, len(l.Topics), l.State)
+	}
+	return l.State
 }

@@ -29,7 +29,7 @@ func screenDocuments() []any {
 		TopicLoss{}, MorePartitions{}, Groups{}, Group{}, ResetPlan{}, Reset{}, History{}, TopicHistory{},
 		RestorePreview{}, Session{}, Login{}, TopicLoss{}, Users{}, UserChange{}, ACLs{}, ACLChange{}, ACLDecision{},
 		Quotas{}, Denials{}, MessagesUpdate{}, NewMessage{}, Produced{}, Replay{}, ReplayUpdate{},
-		HistogramUpdate{}, NodeInfo{}, NodeProfiles{}, TopicSizes{},
+		HistogramUpdate{}, NodeInfo{}, NodeProfiles{}, TopicSizes{}, SettingsPreview{},
 	}
 }
 

@@ -10,17 +10,21 @@ type RestorePreview struct {
 	// The `firn restore` command to run on the responding node's machine, without credentials. Add `--config` if the node
 	// has a configuration file.
 	Command   string         `json:"command"`
-	Lost      int64          `json:"lost,string"` // number of offsets that would be lost, over all pages
+	Lost      int64          `json:"lost,string"` // sum of `lost` over all pages; -1 if one is unknown
 	Page      Page           `json:"page"`
-	Topics    []RestoreTopic `json:"topics"` // largest loss first
+	Topics    []RestoreTopic `json:"topics"` // unknown losses first, then the largest
 	GroupPage Page           `json:"group_page"`
 	Groups    []RestoreGroup `json:"groups"`
 	Silent    []int32        `json:"silent"` // brokers that did not respond: more may be lost
-	// When the last finished verification of all topics started; -1 if none is known. The preview itself reads only the
-	// newest objects.
+	// When the last finished verification of all topics started; -1 if none is known. The preview itself checks the
+	// names and sizes of all objects, but not their contents.
 	VerifiedAt int64 `json:"verified_at"`
-	Damaged    int   `json:"damaged_objects"` // number of objects known to be missing or corrupt, over all pages
-	Directory  bool  `json:"directory"`       // whether the bucket is a directory, which may be lost with the node's disks
+	Damaged    int   `json:"damaged_objects"`   // number of objects known to be missing or corrupt, over all pages
+	Directory  bool  `json:"directory"`         // whether the bucket is a directory, which may be lost with the node's disks
+	ReadAt     int64 `json:"read_at"`           // when the bucket was read; -1 in an estimate
+	Unreadable int64 `json:"unreadable,string"` // sum of `unreadable` over all pages
+	// The first 100 objects that a restore could not read, and partitions that could not be checked.
+	Defects []RestoreDefect `json:"defects"`
 	// True if `quick=true` resulted in an estimate from the metadata and the leaders. No object was read, so a restore may
 	// lose more or fail, and `checkpoints` and `groups` are empty.
 	Estimated bool `json:"estimated"`
@@ -52,6 +56,13 @@ type RestoreInexact struct {
 	Reason    string `json:"reason"`
 }
 
+// RestoreDefect is a problem with the objects of a partition.
+type RestoreDefect struct {
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	Detail    string `json:"detail"`
+}
+
 // RestoreChangelog is a Kafka Streams application whose restored state would be ahead of its rewound input.
 type RestoreChangelog struct {
 	Group      string   `json:"group"`
@@ -77,9 +88,11 @@ type RestoreTopic struct {
 	State    string `json:"state"`           // see `state` of a [Risk]; empty unless the fate is `restored`
 	Offsets  int64  `json:"offsets,string"`  // number of offsets that would be restored
 	Bytes    int64  `json:"bytes"`           // total size of the restored records
-	Lost     int64  `json:"lost,string"`     // number of offsets that are only on local disks
-	LostFrom int64  `json:"lost_from"`       // timestamp of the oldest record that would be lost
+	Lost     int64  `json:"lost,string"`     // offsets that are only local, or unreadable; -1 if unknown
+	LostFrom int64  `json:"lost_from"`       // timestamp of the oldest record that would be lost, or -1
 	Damaged  int    `json:"damaged_objects"` // number of objects known to be missing or corrupt
+	// Number of offsets in missing or corrupt objects, as far as the preview has found them.
+	Unreadable int64 `json:"unreadable,string"`
 }
 
 // RestoreGroup is a group's committed offset before and after a restore.

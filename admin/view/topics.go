@@ -12,7 +12,7 @@ type Topics struct {
 	Create   Action     `json:"create"`   // whether the caller may create at least some topics
 }
 
-// TopicRow summarizes a topic.
+// TopicRow summarizes a topic. Sums over partitions are -1 unless every leader has responded.
 type TopicRow struct {
 	Name       string `json:"name"`
 	Internal   bool   `json:"internal"`
@@ -116,6 +116,13 @@ type Setting struct {
 type SettingsChange struct {
 	Set   map[string]string `json:"set,omitempty"`   // values by setting name
 	Reset []string          `json:"reset,omitempty"` // settings to reset to their defaults
+}
+
+// SettingsPreview says what a [SettingsChange] would do, like `firn topic alter --dry-run`.
+type SettingsPreview struct {
+	Change   SettingsChange `json:"change"`   // the change, with units converted to plain numbers
+	Removes  bool           `json:"removes"`  // whether it would remove records, or that could not be ruled out
+	Warnings []string       `json:"warnings"` // what it would remove, and which settings would have no effect
 }
 
 // TopicACLs lists the ACLs that apply to a topic.

@@ -54,6 +54,9 @@ type Finding struct {
 	EndOffset  int64  `json:"end_offset"`
 	Key        string `json:"key"` // object name
 	Detail     string `json:"detail"`
+	// True if the object has since been uploaded again, put back, or removed from its log.
+	Resolved bool   `json:"resolved"`
+	Advice   string `json:"advice"` // what to do; empty if the finding is resolved, or if `detail` says it
 }
 
 // PathGarbage is the path of the [Garbage] report.

@@ -57,7 +57,7 @@ func adminServer(t *testing.T) string {
 		answer(w, http.StatusOK, view.Verification{
 			Depth: "listing", Running: r.Method == http.MethodPost, Partitions: 3, Verified: asked, Objects: 9, StartedAt: 1,
 			Found:    map[string]int64{"missing": 1},
-			Findings: []view.Finding{{Kind: "missing", Topic: r.URL.Query().Get("topic"), EndOffset: 5, Key: "a.seg", Detail: "gone"}},
+			Findings: []view.Finding{{Kind: "missing", Topic: r.URL.Query().Get("topic"), EndOffset: 5, Key: "a.seg", Detail: "gone", Advice: "Put it back."}},
 		})
 	}
 	for _, method := range []string{"GET ", "POST ", "DELETE "} {
@@ -99,8 +99,9 @@ other 0 0 0–0 0 0 B 0–5 0 B 0 B -
 `},
 		{line: "tier ls nope", failed: "there is no topic nope"},
 		{line: "tier verify --status", want: `depth listing: 1 of 3 partitions, 9 objects, 0 B read, 1 finding
-FINDING TOPIC PARTITION START END KEY DETAIL
-missing 0 0 5 a.seg gone
+FINDING STATE TOPIC PARTITION START END KEY DETAIL
+missing open 0 0 5 a.seg gone
+Put it back.
 `},
 		{line: "tier verify flights --depth listing", failed: "1 object failed verification"},
 		{line: "tier gc", want: `WAITING FOR ENTRIES

@@ -95,7 +95,8 @@ func TestVerdictIsDamagedWithoutAnOldSegment(t *testing.T) {
 		}
 		c.Must(c.Bucket.Delete(c.Ctx(), c.Segments()[0]))
 		verify(c, 1, "listing")
-		testbed.ExpectEqual(c.T, "lost", expectState(c, verdict.Damaged, verdict.ObjectsDamaged)["the dry run"], 1)
+		lost := expectState(c, verdict.Damaged, verdict.ObjectsDamaged)
+		testbed.ExpectEqual(c.T, "lost", []int64{lost["the dry run"], lost["the preview's topic"]}, []int64{1, 1})
 	})
 }
 

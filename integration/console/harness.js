@@ -96,7 +96,7 @@ export async function serve(settings = [], flags = []) {
       assert.equal(await command.ended, 0, `firn ${line.slice(0, 100)}: ${err}`);
       return out;
     },
-    stop: () => (child.kill(), child.ended),
+    stop: (signal) => (child.kill(signal), child.ended),
   };
 }
 

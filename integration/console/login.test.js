@@ -77,6 +77,29 @@ journey(
     await link(page, "Check").click();
     await fill(page, { Principal: "alice", "Resource name": "news" }, "Check");
     await shows(page, "Deciding ACL", "Principal", ["User:alice"]);
+    // Another administrator adds a rule, and removes it again.
+    const rule = {
+      principal: "User:alice",
+      host: "*",
+      permission: "DENY",
+      operation: "READ",
+      resource_type: "TOPIC",
+      pattern: "LITERAL",
+      resource: "news",
+    };
+    for (const [method, decision] of [
+      ["POST", "Denied."],
+      ["DELETE", "Allowed."],
+    ]) {
+      await page.request.fetch("api/v1/acls", {
+        method,
+        headers: { "X-Requested-With": "1" },
+        data: { acls: [rule] },
+        failOnStatusCode: true,
+      });
+      await button(page, "Check").click();
+      await sees(page, decision);
+    }
     await link(page, "Quotas").click();
     await button(page, "Set a quota").click();
     await fill(dialog(page), { User: "alice", Limit: "1048576" }, "Save");

@@ -187,9 +187,9 @@ journey("history is sealed, priced, verified and pinned, and a restore is forese
   await sees(page, "Ended the pin.");
   await button(page, "Verify").click();
   await button(dialog(page), "Verify").click();
-  await sees(page, "Started the verification.");
+  await sees(page, "Started the verification, at depth tails.");
   await page.goto("#/history");
-  await sees(page, /2 of 2 partitions, no problems/);
+  await sees(page, /2 of 2 partitions, no findings\. It covers orders, at depth tails/);
   await link(page, "Restore").click();
   await sees(page, /^firn restore /);
   await sees(page, "restored empty: not tiered");

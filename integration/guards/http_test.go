@@ -93,6 +93,7 @@ func httpRows(o objects) []routeRow {
 		{pattern: "GET /api/v1/topics/{topic}/loss"},
 		{pattern: "GET /api/v1/topics/{topic}/table", name: "exported"},
 		{pattern: "GET /api/v1/topics/{topic}/settings"},
+		{pattern: "POST /api/v1/topics/{topic}/settings/preview", bodies: one(`{"set":{"retention.ms":"1h"}}`, `{"set":`+settings+`}`, `{"reset":[`+many(`"retention.ms"`)+`]}`)},
 		{pattern: "PATCH /api/v1/topics/{topic}/settings", bodies: one(`{"reset":["retention.ms"]}`, `{"set":`+settings+`}`, `{"reset":[`+many(`"retention.ms"`)+`]}`)},
 		{pattern: "POST /api/v1/topics/{topic}/partitions", bodies: one(`{"total":21}`, `{"total":2147483647}`)},
 

@@ -109,7 +109,7 @@ func (r *restoration) describeOptions(ctx context.Context, options plan.Options)
 	outcome := func(change func(*plan.Options)) string {
 		changed := options
 		change(&changed)
-		other, err := makePlan(ctx, changed)
+		other, err := plan.PlanOrSalvage(ctx, changed)
 		if err != nil {
 			return "fails: " + err.Error()
 		}
@@ -130,7 +130,7 @@ func (r *restoration) describeOptions(ctx context.Context, options plan.Options)
 	if len(r.plan.Damaged) > 0 { // the flag prefers a newer checkpoint with lost shards
 		salvaging := options
 		salvaging.Salvage = true
-		if salvaged, err := makePlan(ctx, salvaging); err == nil {
+		if salvaged, err := plan.PlanOrSalvage(ctx, salvaging); err == nil {
 			damaged = salvaged
 		}
 	}

@@ -168,7 +168,7 @@ func (r *restoration) makePlan(ctx context.Context) error {
 	if !r.options.SkipBackup {
 		options.Backup = node.NewReplay
 	}
-	planned, err := makePlan(ctx, options)
+	planned, err := plan.PlanOrSalvage(ctx, options)
 	if err != nil {
 		return err
 	}
@@ -184,16 +184,6 @@ func (r *restoration) makePlan(ctx context.Context) error {
 		r.plan.AddToCluster()
 	}
 	return r.checkConsent(ctx, options)
-}
-
-// makePlan falls back to a damaged checkpoint if no other is readable, to report what AllowDamaged would restore.
-func makePlan(ctx context.Context, options plan.Options) (*plan.Plan, error) {
-	planned, err := plan.MakePlan(ctx, options)
-	if !options.Salvage && (errors.Is(err, checkpoint.ErrNone) || errors.Is(err, objectstore.ErrArchived)) {
-		options.Salvage = true
-		return plan.MakePlan(ctx, options)
-	}
-	return planned, err
 }
 
 // RestoreTime is a value for RestoreOptions.At.

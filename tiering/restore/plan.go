@@ -214,6 +214,17 @@ func MakePlan(ctx context.Context, options Options) (_ *Plan, err error) {
 	return nil, err
 }
 
+// PlanOrSalvage is MakePlan, but falls back to a damaged checkpoint if no other is readable, to report what
+// Options.Salvage would restore.
+func PlanOrSalvage(ctx context.Context, options Options) (*Plan, error) {
+	planned, err := MakePlan(ctx, options)
+	if !options.Salvage && (errors.Is(err, checkpoint.ErrNone) || errors.Is(err, objectstore.ErrArchived)) {
+		options.Salvage = true
+		return MakePlan(ctx, options)
+	}
+	return planned, err
+}
+
 // foundDefects reports whether the check found unreadable objects in the chosen checkpoint or in a newer one.
 func (p *Plan) foundDefects() bool {
 	found := len(p.Passed) > 0

@@ -75,7 +75,8 @@ export async function* lines<T extends { end?: string; error?: string }>(
   }
 }
 
-export type Asked<T> = { data?: T; error?: string };
+/** Asked is a document, or why it could not be fetched. denied is true if the user lacks the permission. */
+export type Asked<T> = { data?: T; error?: string; denied?: boolean };
 
 /**
  * useDocument fetches a document, and polls every everyMs while the page is visible. It keeps the previous data if
@@ -92,8 +93,9 @@ export function useDocument<T>(path: string, everyMs = 0): Asked<T> {
         if (first || !document.hidden) setAsked({ of, data: await call<T>("GET", path, { signal: left.signal }) });
       } catch (error) {
         if (left.signal.aborted) return;
-        setAsked((before) => ({ of, data: first ? undefined : before.data, error: reason(error) }));
-        if ((error as Error).cause === 403) return; // each retry would add a line to the audit log
+        const denied = (error as Error).cause === 403;
+        setAsked((before) => ({ of, data: first ? undefined : before.data, error: reason(error), denied }));
+        if (denied) return; // each retry would add a line to the audit log
       }
       if (everyMs && !left.signal.aborted) timer = setTimeout(ask, everyMs, false);
     };

@@ -24,6 +24,12 @@ export function rate(n: number): string {
   return n < 0 || n >= 1000 ? count(n) : rough.format(Math.round(n * 100) / 100);
 }
 
+export const perSecond = (n: number, format: (n: number) => string) => (n < 0 ? unknown : `${format(n)}/s`);
+
+/** lagTime formats a lag in time, and marks a lower bound. */
+export const lagTime = (lag: { lag_seconds: number; at_least: boolean }) =>
+  `${lag.at_least ? "≥ " : ""}${duration(1000 * lag.lag_seconds)}`;
+
 export function size(bytes: number): string {
   const units = ["B", "KiB", "MiB", "GiB", "TiB", "PiB", "EiB"];
   let unit = 0;

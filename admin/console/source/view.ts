@@ -228,6 +228,7 @@ export type GroupRow = {
   topics: number;
   lag: string;
   lag_seconds: number;
+  at_least: boolean;
 };
 
 export type Group = {
@@ -470,6 +471,7 @@ export type Link = {
   options: LinkOptions;
   deleted?: boolean;
   state: string;
+  summary: string;
   reason?: string;
   progress: LinkProgress;
   contact_at: number;
@@ -852,6 +854,9 @@ export type RestorePreview = {
   verified_at: number;
   damaged_objects: number;
   directory: boolean;
+  read_at: number;
+  unreadable: string;
+  defects: RestoreDefect[];
   estimated: boolean;
   changelogs_ahead: RestoreChangelog[];
   point?: (RestorePoint | null);
@@ -868,6 +873,12 @@ export type RestoreInexact = {
   topic: string;
   partition: number;
   reason: string;
+};
+
+export type RestoreDefect = {
+  topic: string;
+  partition: number;
+  detail: string;
 };
 
 export type RestoreChangelog = {
@@ -893,6 +904,7 @@ export type RestoreTopic = {
   lost: string;
   lost_from: number;
   damaged_objects: number;
+  unreadable: string;
 };
 
 export type RestoreGroup = {
@@ -1264,6 +1276,12 @@ export type SettingsChange = {
   reset?: string[];
 };
 
+export type SettingsPreview = {
+  change: SettingsChange;
+  removes: boolean;
+  warnings: string[];
+};
+
 export type TopicACLs = {
   authorizer: boolean;
   acls: TopicACL[];
@@ -1419,6 +1437,8 @@ export type Finding = {
   end_offset: number;
   key: string;
   detail: string;
+  resolved: boolean;
+  advice: string;
 };
 export const PathGarbage = "/api/v1/garbage";
 

@@ -47,16 +47,7 @@ func (s *status) WriteText(w io.Writer) error {
 }
 
 func summary(link *view.Link) string {
-	text, p := "link "+link.Name+": "+link.State, link.Progress
-	inState := 0
-	for _, topic := range link.Topics {
-		if topic.State == link.State {
-			inState++
-		}
-	}
-	if inState > 0 && inState < len(link.Topics) {
-		text = fmt.Sprintf("link %s: %d of %d topics %s", link.Name, inState, len(link.Topics), link.State)
-	}
+	text, p := "link "+link.Name+": "+link.Summarize(), link.Progress
 	if link.State != view.LinkOpen && p.RecordsBehind >= 0 {
 		text += ", " + records(p.RecordsBehind) + " behind"
 	}

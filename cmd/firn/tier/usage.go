@@ -119,10 +119,16 @@ func (t *pricedTable) write(w io.Writer, header ...string) error {
 
 func writeUsage(w io.Writer, prices *view.Prices, silent []int32, topics ...view.HistoryRow) error {
 	table := pricedTable{prices: prices}
+	known := func(bytes int64) string {
+		if bytes < 0 {
+			return "-"
+		}
+		return human.Bytes(bytes)
+	}
 	for i := range topics {
 		t := &topics[i]
 		table.add(t.Use.Cost, t.Name, human.Bytes(t.Use.RemoteBytes), cli.Decimal(t.Use.Objects),
-			human.Bytes(t.Use.LocalBytes), human.Bytes(t.Use.UploadLagBytes), cli.TimeText(t.Oldest))
+			known(t.Use.LocalBytes), known(t.Use.UploadLagBytes), cli.TimeText(t.Oldest))
 	}
 	err := table.write(w, "TOPIC", "REMOTE", "OBJECTS", "LOCAL", "TO UPLOAD", "OLDEST")
 	if bytes := topics[len(topics)-1].Use.IndexBytes; bytes > 0 { // the last row is the total, or the only topic

@@ -125,12 +125,21 @@ func (v *verification) WriteText(w io.Writer) error {
 	if err != nil || len(v.Findings) == 0 {
 		return err
 	}
-	rows := make([][]string, 0, len(v.Findings))
-	for _, f := range v.Findings {
-		rows = append(rows, []string{f.Kind, f.Topic, strconv.Itoa(int(f.Partition)), cli.Decimal(f.BaseOffset),
+	rows, advice := make([][]string, 0, len(v.Findings)), ""
+	for i := range v.Findings {
+		f, state := &v.Findings[i], "open"
+		if f.Resolved {
+			state = "resolved"
+		}
+		rows = append(rows, []string{f.Kind, state, f.Topic, strconv.Itoa(int(f.Partition)), cli.Decimal(f.BaseOffset),
 			cli.Decimal(f.EndOffset), f.Key, f.Detail})
+		if !strings.Contains(advice, f.Advice) {
+			advice += f.Advice + "\n"
+		}
 	}
-	return cli.Table(w, []string{"FINDING", "TOPIC", "PARTITION", "START", "END", "KEY", "DETAIL"}, rows)
+	err = cli.Table(w, []string{"FINDING", "STATE", "TOPIC", "PARTITION", "START", "END", "KEY", "DETAIL"}, rows)
+	fmt.Fprint(w, advice)
+	return err
 }
 
 // describeComparison returns a line about the comparison of the nodes' metadata, or "" if there was none.

@@ -97,6 +97,20 @@ export function FormDialog({ submit, danger, unready, onInput, act, children, ..
   );
 }
 
+/** usePreview holds the preview for a form. Call discard on each input: it also drops a preview that is on its way. */
+export function usePreview<T>() {
+  const [preview, setPreview] = useState<T>();
+  const round = useRef(0);
+  const discard = () => (round.current++, setPreview(undefined));
+  /** load returns the preview, or undefined if the form has changed in the meantime. */
+  const load = async (request: Promise<T>) => {
+    const asked = round.current;
+    const loaded = await request;
+    return asked === round.current ? (setPreview(loaded), loaded) : undefined;
+  };
+  return { preview, load, discard };
+}
+
 type DeleteProps = { noun: string; path: string; name: string; then?: string; children?: ComponentChildren };
 
 /** DeleteDialog deletes the resource path/name once the user has typed its name, and navigates to `then`. */

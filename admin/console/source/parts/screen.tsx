@@ -81,6 +81,19 @@ export function Note({ tone = "plain", children }: Children & { tone?: Tone }) {
 
 export const Empty = ({ children }: Children) => <div class="empty">{children}</div>;
 
+/** orUnknown replaces the statement that there is nothing, unless all brokers have responded. */
+export const orUnknown = (silent: number[], nothing: ComponentChildren) =>
+  silent.length > 0 ? "Unknown, because some brokers did not respond." : nothing;
+
+/** Unloaded says why a section that is usually absent could not be loaded, unless the user may not see it. */
+export function Unloaded({ title, asked: { error, denied } }: { title: string; asked: Asked<unknown> }) {
+  return error && !denied ? (
+    <Note tone="warning">
+      {title} are unknown. <Prose text={error} />
+    </Note>
+  ) : null;
+}
+
 /** Loaded renders a document once it has loaded, with any error and the brokers that did not respond. */
 export function Loaded<T extends object>({
   asked,
@@ -95,7 +108,7 @@ export function Loaded<T extends object>({
     <>
       {error && (
         <Note tone="bad">
-          <Prose text={error} /> {data && "The data below may be out of date. "}
+          <Prose text={error} /> {data && <span class="outdated">The data below may be out of date. </span>}
           <button class="link" onClick={() => revision.value++}>
             Try again
           </button>

@@ -36,9 +36,21 @@ export function Prose({ text }: { text: string }) {
   );
 }
 
-export const TopicLink = ({ name }: { name: string }) => <a href={href(["topics", name])}>{name}</a>;
+/** Name shows a name that a user has chosen, and links it if there is a screen `within`. A long one wraps. */
+export function Name({ name, within }: { name: string; within?: string }) {
+  const kind = name.length > 32 ? "long-name" : undefined;
+  return within ? (
+    <a class={kind} href={href([within, name])}>
+      {visible(name)}
+    </a>
+  ) : (
+    <span class={kind}>{visible(name)}</span>
+  );
+}
 
-export const GroupLink = ({ name }: { name: string }) => <a href={href(["groups", name])}>{visible(name)}</a>;
+export const TopicLink = ({ name }: { name: string }) => <Name name={name} within="topics" />;
+
+export const GroupLink = ({ name }: { name: string }) => <Name name={name} within="groups" />;
 
 /** Estimate shows an offset count as an upper bound on records, because compaction and transactions leave gaps. */
 export const Estimate = ({ offsets }: { offsets: string }) => (

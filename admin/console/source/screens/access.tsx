@@ -2,7 +2,7 @@ import { call, refreshMs, useDocument } from "../api";
 import { count, rate, size, visible } from "../format";
 import { DeleteDialog, FormDialog, opens } from "../parts/dialog";
 import { Field, type Values } from "../parts/form";
-import { Act, Loaded, Screen, tabOf, Tabs } from "../parts/screen";
+import { Act, Loaded, orUnknown, Screen, tabOf, Tabs } from "../parts/screen";
 import { listQuery, Search, Table } from "../parts/table";
 import { Badge, Meter, Prose, Time } from "../parts/text";
 import { address, href } from "../route";
@@ -129,7 +129,7 @@ function Quotas() {
         )}
       </Search>
       <Loaded asked={asked}>
-        {({ quotas, page, alter }) => (
+        {({ quotas, page, alter, silent }) => (
           <Table
             label="Quotas"
             rows={quotas}
@@ -144,6 +144,7 @@ function Quotas() {
                 kind: "number",
                 cell: ({ quota, use }) => (
                   <>
+                    {silent.length > 0 && "≥ "}
                     {amount(quota.key, use)} <Meter part={use} whole={quota.value} />
                   </>
                 ),
@@ -203,11 +204,11 @@ function Denials() {
   const asked = useDocument<view.Denials>(view.PathDenials, refreshMs);
   return (
     <Loaded asked={asked}>
-      {({ denials }) => (
+      {({ denials, silent }) => (
         <Table
           label="Recent denials"
           rows={denials}
-          empty="No requests were denied recently."
+          empty={orUnknown(silent, "No requests were denied recently.")}
           columns={[
             { head: "Last seen", cell: (d) => <Time at={d.at} /> },
             {

@@ -6,7 +6,7 @@ import { FormDialog, opens } from "../parts/dialog";
 import { Check, Choice, Field, type Values, valuesOf } from "../parts/form";
 import { Act, Loaded, Note } from "../parts/screen";
 import { type Column, listQuery, Search, Table } from "../parts/table";
-import { Badge, Prose } from "../parts/text";
+import { Badge, Name, Prose } from "../parts/text";
 import { address, go, here, route } from "../route";
 import * as view from "../view";
 
@@ -20,7 +20,11 @@ const operations: Record<string, string[]> = {
 
 const resourceOf = (acl: view.ACL) => (
   <>
-    {acl.resource_type} <strong>{visible(acl.resource)}</strong> {acl.pattern === "PREFIXED" && <Badge>prefix</Badge>}
+    {acl.resource_type}{" "}
+    <strong>
+      <Name name={acl.resource} />
+    </strong>{" "}
+    {acl.pattern === "PREFIXED" && <Badge>prefix</Badge>}
   </>
 );
 
@@ -164,7 +168,11 @@ function NewACL({ principal }: { principal?: string }) {
 export function MayThey() {
   const [type, setType] = useState("TOPIC");
   const [question, setQuestion] = useState<Values>();
-  const ask = (form: Values) => setQuestion({ ...form, principal: principalOf(form.principal) });
+  const [round, setRound] = useState(0);
+  const ask = (form: Values) => {
+    setQuestion({ ...form, principal: principalOf(form.principal) });
+    setRound(round + 1); // the answer to the same question may have changed
+  };
   return (
     <>
       <form
@@ -185,7 +193,7 @@ export function MayThey() {
         <Field label="Host" name="host" placeholder="optional" />
         <button class="primary">Check</button>
       </form>
-      <div aria-live="polite">{question && <Decision question={question} />}</div>
+      <div aria-live="polite">{question && <Decision key={round} question={question} />}</div>
     </>
   );
 }

@@ -2,14 +2,16 @@
 import { refreshMs, useDocument } from "../api";
 import { count, counted } from "../format";
 import { Dialog, opens } from "../parts/dialog";
-import { Act, Facts, Section } from "../parts/screen";
+import { Act, Facts, Section, Unloaded } from "../parts/screen";
 import { Table } from "../parts/table";
 import { Badge, Prose, Time, TopicLink } from "../parts/text";
 import * as view from "../view";
 
 export function Erasures() {
-  const { data } = useDocument<view.Erasures>(view.PathErasures, 2 * refreshMs);
-  if (!data?.erasures.length) return null;
+  const asked = useDocument<view.Erasures>(view.PathErasures, 2 * refreshMs);
+  const { data } = asked;
+  if (!data) return <Unloaded title="Erasures" asked={asked} />;
+  if (!data.erasures.length) return null;
   return (
     <Section title="Erasures">
       <Table

@@ -1,14 +1,14 @@
 import { useState } from "preact/hooks";
 import { call, refreshMs, useDocument } from "../api";
-import { count, counted, duration, offset, unknown, visible } from "../format";
+import { count, counted, lagTime, offset, unknown, visible } from "../format";
 import { DeleteDialog, FormDialog, opens } from "../parts/dialog";
-import { Field, type Values } from "../parts/form";
-import { Act, Facts, Loaded, Note, Screen, Section } from "../parts/screen";
+import { Field } from "../parts/form";
+import { Act, Facts, Loaded, Screen, Section } from "../parts/screen";
 import { Table } from "../parts/table";
-import { Meter, Prose, TopicLink, utc } from "../parts/text";
-import { address, href, type Query } from "../route";
+import { Meter, TopicLink } from "../parts/text";
+import { address, href } from "../route";
 import * as view from "../view";
-import { examples, parseWhen } from "../when";
+import { Reset } from "./group_reset";
 import { StreamsTasks } from "./group_streams";
 import { State } from "./groups";
 import { Queue } from "./queue";
@@ -59,7 +59,7 @@ function Details({ group }: { group: view.Group }) {
         facts={{
           State: <State state={summary.state} />,
           "Lag (records)": count(summary.lag),
-          "Lag (time)": duration(1000 * summary.lag_seconds),
+          "Lag (time)": lagTime(summary),
           Members: count(summary.members),
           Coordinator: `broker ${coordinator}`,
         }}
@@ -95,11 +95,7 @@ function Details({ group }: { group: view.Group }) {
                 </>
               ),
             },
-            {
-              head: "Lag (time)",
-              kind: "number",
-              cell: (p) => `${p.at_least ? "≥ " : ""}${duration(1000 * p.lag_seconds)}`,
-            },
+            { head: "Lag (time)", kind: "number", cell: lagTime },
             { head: "Consumer", cell: (p) => clients.get(p.member) ?? <span class="soft">unassigned</span> },
           ]}
         />
@@ -126,111 +122,6 @@ function Details({ group }: { group: view.Group }) {
         />
       </Section>
     </>
-  );
-}
-
-/** targets are the offset reset options, each with its text and an optional input field. */
-const targets: Record<string, { words: string; label?: string; hint?: string }> = {
-  start: { words: "Earliest: consume everything again" },
-  end: { words: "Latest: skip everything" },
-  time: { words: "A time", label: "Time", hint: examples },
-  offset: { words: "An offset", label: "Offset" },
-  shift: { words: "Shift by a number of records", label: "Records", hint: "-100 rewinds, 100 skips ahead." },
-  group: { words: "Another group's offsets", label: "Group" },
-};
-
-function resetQuery({ target, detail = "", topic, partitions }: Values): Query {
-  const where = { topic: topic && partitions ? `${topic}:${partitions.replaceAll(" ", "")}` : topic };
-  if (target === "shift" || target === "group") return { ...where, [target]: detail };
-  if (target !== "time") return { ...where, to: target === "offset" ? detail : target };
-  const at = parseWhen(detail, { now: Date.now(), utc: utc.value });
-  if (at === undefined) throw new Error(`“${detail}” is not a valid time. Examples: ${examples}.`);
-  return { ...where, to: `@${at}` };
-}
-
-/** Reset applies only the previewed offsets. Changing a field discards the preview. */
-function Reset({ name, topics }: { name: string; topics: string[] }) {
-  const [target, setTarget] = useState("start");
-  const [topic, setTopic] = useState("");
-  const [plan, setPlan] = useState<view.ResetPlan>();
-  const path = address(view.PathGroups, [name, "reset"]);
-  const act = async (form: Values) => {
-    if (!plan) return void setPlan(await call<view.ResetPlan>("GET", address(path, [], resetQuery(form))));
-    const body: view.Reset = { partitions: plan.partitions };
-    return call<view.Done>("POST", path, { body }).finally(() => setPlan(undefined));
-  };
-  const { label, hint } = targets[target]!;
-  return (
-    <FormDialog
-      title={`Reset ${visible(name)}`}
-      wide={Boolean(plan)}
-      submit={plan ? `Reset ${counted(plan.partitions.length, "partition")}` : "Preview"}
-      unready={plan && (!plan.reset.allowed || plan.partitions.length === 0)}
-      onInput={() => setPlan(undefined)}
-      act={act}
-    >
-      <div class="row">
-        <Field
-          label="Reset to"
-          name="target"
-          value={target}
-          onValue={setTarget}
-          options={Object.entries(targets).map(([key, { words }]) => [key, words])}
-        />
-        {label && <Field key={target} label={label} name="detail" hint={hint} digits={target === "offset"} required />}
-      </div>
-      <div class="row">
-        <Field
-          label="Topic"
-          name="topic"
-          value={topic}
-          onValue={setTopic}
-          options={[["", "All of the group's topics"], ...topics]}
-        />
-        {topic && <Field label="Partitions" name="partitions" placeholder="all, or 0,1,2" />}
-      </div>
-      {plan && !plan.reset.allowed && (
-        <Note tone="warning">
-          <Prose text={plan.reset.why ?? ""} />
-        </Note>
-      )}
-      {plan && <Plan partitions={plan.partitions} />}
-    </FormDialog>
-  );
-}
-
-function Plan({ partitions }: { partitions: view.PlannedOffset[] }) {
-  const effect = ({ committed, offset }: view.PlannedOffset) => {
-    const moved = BigInt(offset) - BigInt(committed);
-    if (Number(committed) < 0) return "starts there";
-    return moved === 0n
-      ? "unchanged"
-      : moved < 0n
-        ? `rewinds ${count(String(-moved))}`
-        : `skips ${count(String(moved))}`;
-  };
-  return (
-    <Table
-      label="Reset preview"
-      rows={partitions}
-      empty="There are no partitions to reset."
-      columns={[
-        { head: "Topic", cell: (p) => p.topic },
-        { head: "Partition", kind: "number", cell: (p) => p.partition },
-        { head: "From", kind: "number", cell: (p) => offset(p.committed) },
-        { head: "To", kind: "number", cell: (p) => <strong>{p.offset}</strong> },
-        { head: "New lag", kind: "number", cell: (p) => count(p.lag) },
-        {
-          head: "Effect",
-          kind: "prose",
-          cell: (p) => (
-            <>
-              {effect(p)} <small>{p.note}</small>
-            </>
-          ),
-        },
-      ]}
-    />
   );
 }
 

@@ -1,6 +1,6 @@
 import { refreshMs, useDocument } from "../api";
-import { count, duration } from "../format";
-import { Loaded, Screen } from "../parts/screen";
+import { count, lagTime } from "../format";
+import { Loaded, orUnknown, Screen } from "../parts/screen";
 import { listQuery, Search, Table } from "../parts/table";
 import { Badge, GroupLink, type Tone } from "../parts/text";
 import { address } from "../route";
@@ -40,19 +40,20 @@ export function GroupTable({ list, topic }: { list: view.TopicGroups; topic?: st
       label="Groups"
       rows={list.groups}
       page={list.page}
-      empty={
+      empty={orUnknown(
+        list.silent,
         <>
           There are no groups{topic && ` for ${topic}`} that you are authorized to view. Create one with{" "}
           <code>firn consume {topic ?? "TOPIC"} -g NAME</code>
-        </>
-      }
+        </>,
+      )}
       columns={[
         { head: "Name", sort: sort("name"), cell: (g) => <GroupLink name={g.name} /> },
         { head: "State", sort: sort("state"), cell: (g) => <State state={g.state} /> },
         { head: "Members", sort: sort("members"), kind: "number", cell: (g) => count(g.members) },
         !topic && { head: "Topics", kind: "number", cell: (g) => count(g.topics) },
         { head: "Lag (records)", sort: sort("lag"), kind: "number", cell: (g) => count(g.lag) },
-        { head: "Lag (time)", kind: "number", cell: (g) => duration(1000 * g.lag_seconds) },
+        { head: "Lag (time)", kind: "number", cell: lagTime },
       ]}
     />
   );

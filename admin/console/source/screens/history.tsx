@@ -1,14 +1,14 @@
-import { call, reason, refreshMs, revision, useDocument } from "../api";
+import { refreshMs, useDocument } from "../api";
 import { count, counted, money, size, time } from "../format";
-import { FormDialog, opens } from "../parts/dialog";
-import { Field, type Values } from "../parts/form";
-import { Act, Facts, Loaded, Note, Screen, Section, tell } from "../parts/screen";
+import { opens } from "../parts/dialog";
+import { Act, Facts, Loaded, Screen } from "../parts/screen";
 import { listQuery, Search, Table } from "../parts/table";
-import { Badge, Meter, Prose, Time, utc } from "../parts/text";
-import { address, href } from "../route";
+import { Badge, Name, Time, utc } from "../parts/text";
+import { address } from "../route";
 import * as view from "../view";
 import { Attachments } from "./attachments";
 import { Erasures } from "./erasures";
+import { Damage, Verification, Verify } from "./history_verify";
 import { AtRisk, Risk } from "./risk";
 
 export function History() {
@@ -31,14 +31,15 @@ export function History() {
             />
             <Bill history={history} />
             <Risk risk={history.risk} />
+            {history.risk?.state === "damaged" && <Damage />}
             <Search label="Find a tiered topic">
               <Legend />
             </Search>
             <TopicTable history={history} />
-            <Erasures />
             <Requests history={history} />
-            <Attachments />
             <Verification may={history.actions.verify} />
+            <Erasures />
+            <Attachments />
           </>
         )}
       </Loaded>
@@ -77,7 +78,7 @@ function TopicTable({ history: { topics, page, prices } }: { history: view.Histo
         </>
       }
       columns={[
-        { head: "Topic", sort: "name", cell: (t) => <a href={href(["history", t.name])}>{t.name}</a> },
+        { head: "Topic", sort: "name", cell: (t) => <Name name={t.name} within="history" /> },
         { head: "Data location", kind: "prose", cell: (t) => <Bar topic={t} /> },
         { head: "Remote size", sort: "remote_bytes", kind: "number", cell: (t) => size(t.use.remote_bytes) },
         topics.some((t) => t.use.plain_bytes > t.use.remote_bytes) && {
@@ -132,7 +133,8 @@ export function Legend() {
 }
 
 /** Bar draws a topic's time range, divided by where the records are stored. */
-export function Bar({ topic: { oldest, newest, local_from, remote_until } }: { topic: view.HistoryRow }) {
+export function Bar({ topic: { oldest, newest, local_from, remote_until, use } }: { topic: view.HistoryRow }) {
+  if (use.local_bytes < 0) return <span class="soft">unknown</span>;
   if (oldest < 0) return <span class="soft">no records</span>;
   const [uploaded, local] = [remote_until >= 0, local_from >= 0];
   const parts = [
@@ -186,90 +188,5 @@ function Requests({ history: { requests, prices, untiered } }: { history: view.H
       )}
       {untiered > 0 && `Without tiered storage: ${counted(untiered, "topic")}.`}
     </p>
-  );
-}
-
-function Verification({ may }: { may: view.Action }) {
-  const asked = useDocument<view.Verification>(view.PathVerify, refreshMs);
-  const stop = () =>
-    call("DELETE", view.PathVerify).then(
-      () => revision.value++,
-      (error) => tell(reason(error)),
-    );
-  return (
-    <Section
-      title="Verification"
-      actions={
-        asked.data?.running && (
-          <Act may={may} kind="small" onClick={stop}>
-            Stop
-          </Act>
-        )
-      }
-    >
-      <Loaded asked={asked}>
-        {(last) => (
-          <>
-            <Outcome last={last} />
-            {last.findings?.length > 0 && (
-              <Table
-                label="Findings"
-                rows={last.findings}
-                columns={[
-                  { head: "Kind", cell: (f) => <Badge tone="bad">{f.kind}</Badge> },
-                  { head: "Partition", cell: (f) => `${f.topic}-${f.partition}` },
-                  { head: "Offsets", cell: (f) => `${f.base_offset}–${f.end_offset - 1}` },
-                  {
-                    head: "Details",
-                    kind: "prose",
-                    cell: (f) => (
-                      <>
-                        {f.detail} <code>{f.key}</code>
-                      </>
-                    ),
-                  },
-                ]}
-              />
-            )}
-          </>
-        )}
-      </Loaded>
-    </Section>
-  );
-}
-
-function Outcome({ last }: { last: view.Verification }) {
-  const found = Object.values(last.found ?? {}).reduce((sum, n) => sum + n, 0);
-  if (last.started_at === 0) return <Note>No verification has run since this broker started.</Note>;
-  return (
-    <Note tone={found > 0 || last.error ? "warning" : last.running ? "plain" : "good"}>
-      {last.running ? "Running since " : "Finished "}
-      <Time at={last.running ? last.started_at : last.ended_at} precision="minute" />: {counted(last.objects, "object")}{" "}
-      in {count(last.verified)} of {counted(last.partitions, "partition")},{" "}
-      {found > 0 ? counted(found, "finding") : "no problems"}. {last.error && <Prose text={last.error} />}
-      {last.running && <Meter part={last.verified} whole={last.partitions} />}
-    </Note>
-  );
-}
-
-/** Verify begins a verification of one topic, or of all. */
-export function Verify({ topic }: { topic?: string }) {
-  const act = async ({ depth }: Values) => {
-    await call("POST", address(view.PathVerify, [], { topic, depth }));
-    return { done: "Started the verification." };
-  };
-  return (
-    <FormDialog title={`Verify ${topic ?? "the bucket"}`} submit="Verify" act={act}>
-      <p>Compares the objects in the bucket with the manifests. It changes nothing.</p>
-      <Field
-        label="Depth"
-        name="depth"
-        options={[
-          ["listing", "Names and sizes"],
-          ["tails", "Names, sizes and the end of each object"],
-          ["data", "All data: reads every object in full"],
-        ]}
-      />
-    </FormDialog>
   );
 }

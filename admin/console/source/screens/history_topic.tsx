@@ -8,7 +8,8 @@ import { Table } from "../parts/table";
 import { Meter } from "../parts/text";
 import { address, href } from "../route";
 import * as view from "../view";
-import { Bar, Legend, Use, Verified, Verify } from "./history";
+import { Bar, Legend, Use, Verified } from "./history";
+import { Verify } from "./history_verify";
 
 const hourMs = 3_600_000;
 

@@ -5,7 +5,7 @@ import { count, counted, duration, offset, size, unknown, visible } from "../for
 import { FormDialog, opens } from "../parts/dialog";
 import { Act, Command, Empty, Facts, Loaded, Note, Screen, Section } from "../parts/screen";
 import { type Column, Table } from "../parts/table";
-import { Badge, GroupLink, Prose, Time, type Tone, TopicLink } from "../parts/text";
+import { Badge, GroupLink, Name, Prose, Time, type Tone, TopicLink } from "../parts/text";
 import { address, href } from "../route";
 import * as view from "../view";
 
@@ -27,7 +27,7 @@ const events: Record<string, string> = {
 /** maxNotes leaves room for the topics when all of them have the same problem. */
 const maxNotes = 10;
 
-type Copy = { state: string; progress: view.LinkProgress };
+type Copy = { state: string; summary?: string; progress: view.LinkProgress };
 
 const figure = (head: string, field: keyof view.LinkProgress, text: (n: number) => string): Column<Copy> => ({
   head,
@@ -38,7 +38,7 @@ const figure = (head: string, field: keyof view.LinkProgress, text: (n: number) 
 const seconds = (n: number) => (n ? duration(n * 1000) : "0 s");
 
 const progress: Column<Copy>[] = [
-  { head: "State", cell: ({ state }) => <Badge tone={tones[state]}>{state}</Badge> },
+  { head: "State", cell: ({ state, summary }) => <Badge tone={tones[state]}>{summary ?? state}</Badge> },
   figure("Records behind", "records_behind", count),
   figure("Time behind", "seconds_behind", seconds),
   figure("Rate", "bytes_per_second", (n) => `${size(n)}/s`),
@@ -77,17 +77,27 @@ export function Links() {
   );
 }
 
+/** verbOf is what can be done to a topic in the given state. */
+const verbOf = (state: string) =>
+  state === view.LinkPaused ? "Resume" : state === view.LinkOpen || state === view.LinkStopped ? undefined : "Pause";
+
+/** verbsOf is what can be done to a whole link. Both apply while only some of its topics are paused. */
+function verbsOf({ state, topics }: view.Link): string[] {
+  const verbs = ["Pause", "Resume"].filter((verb) => [{ state }, ...topics].some((t) => verbOf(t.state) === verb));
+  return verbs.length > 0 ? verbs : ["Pause"];
+}
+
 export function Link({ name }: { name: string }) {
   const asked = useDocument<view.Links>(view.PathLinks, refreshMs);
   const link = asked.data?.links.find((l) => l.name === name);
   const may = asked.data?.change;
-  const verb =
-    link?.state === view.LinkPaused || link?.topics.some((t) => t.state === view.LinkPaused) ? "Resume" : "Pause";
   const actions = link && !link.deleted && link.state !== view.LinkOpen && (
     <>
-      <Act may={may} onClick={opens(<PauseOrResume name={name} verb={verb} />)}>
-        {verb}
-      </Act>
+      {verbsOf(link).map((verb) => (
+        <Act may={may} onClick={opens(<PauseOrResume name={name} verb={verb} />)}>
+          {verb}
+        </Act>
+      ))}
       <Act may={may} kind="primary" onClick={opens(<Promote name={name} />)}>
         Promote
       </Act>
@@ -95,7 +105,9 @@ export function Link({ name }: { name: string }) {
   );
   return (
     <Screen title={visible(name)} within="links" actions={actions}>
-      <Loaded asked={asked}>{() => (link ? <Status {...link} /> : <Empty>This link does not exist.</Empty>)}</Loaded>
+      <Loaded asked={asked}>
+        {() => (link ? <Status link={link} may={may} /> : <Empty>This link does not exist.</Empty>)}
+      </Loaded>
     </Screen>
   );
 }
@@ -120,9 +132,20 @@ const problems = ({ reason, topics, groups, skipped, warnings, throttled_ms }: v
   ...(throttled_ms > 0 ? [`A quota at the source delays requests by ${duration(throttled_ms)}`] : []),
 ];
 
-function Status(link: view.Link) {
+function Status({ link, may }: { link: view.Link; may?: view.Action }) {
   const [all, setAll] = useState(false);
   const notes = problems(link);
+  const change = ({ topic, state }: view.LinkTopic, verb = verbOf(state)) =>
+    verb && (
+      <Act
+        may={may}
+        kind="small"
+        label={`${verb} ${topic}`}
+        onClick={opens(<PauseOrResume name={link.name} verb={verb} topic={topic} />)}
+      >
+        {verb}
+      </Act>
+    );
   return (
     <>
       <Facts facts={Object.fromEntries(progress.map(({ head, cell }) => [head, cell(link)]))} />
@@ -153,6 +176,7 @@ function Status(link: view.Link) {
             { head: "Topic", cell: (t) => <TopicLink name={t.topic} /> },
             ...progress,
             { head: "Partitions", kind: "number", cell: (t) => count(t.partitions) },
+            { head: "Actions", kind: "buttons", cell: change },
           ]}
         />
       </Section>
@@ -161,7 +185,7 @@ function Status(link: view.Link) {
         rows={link.events}
         columns={[
           { head: "Time", cell: (e) => <Time at={e.at} precision="minute" /> },
-          { head: "Partition", cell: (e) => (e.partition < 0 ? e.topic : `${e.topic}-${e.partition}`) },
+          { head: "Partition", cell: (e) => <Name name={e.partition < 0 ? e.topic : `${e.topic}-${e.partition}`} /> },
           {
             head: "Offsets",
             cell: (e) => (e.partition < 0 ? unknown : `${offset(e.start_offset)} to ${offset(e.end_offset - 1)}`),
@@ -186,7 +210,7 @@ function Status(link: view.Link) {
         title="Open transactions"
         rows={link.transactions}
         columns={[
-          { head: "Partition", cell: (t) => `${t.topic}-${t.partition}` },
+          { head: "Partition", cell: (t) => <Name name={`${t.topic}-${t.partition}`} /> },
           { head: "Last record", cell: (t) => <Time at={t.written_at} /> },
           { head: "Producer id", kind: "number", cell: (t) => offset(t.producer_id) },
           { head: "First offset", kind: "number", cell: (t) => offset(t.offset) },
@@ -204,10 +228,11 @@ function Listing<T>({ title, rows, columns }: { title: string; rows: T[]; column
   );
 }
 
-function PauseOrResume({ name, verb }: { name: string; verb: string }) {
-  const act = () => call<view.Done>("POST", address(view.PathLinks, [name, verb.toLowerCase()]), { body: {} });
+function PauseOrResume({ name, verb, topic }: { name: string; verb: string; topic?: string }) {
+  const body: view.LinkChange = { topics: topic ? [topic] : undefined };
+  const act = () => call<view.Done>("POST", address(view.PathLinks, [name, verb.toLowerCase()]), { body });
   return (
-    <FormDialog title={`${verb} link ${name}`} submit={verb} act={act}>
+    <FormDialog title={`${verb} ${topic ? `topic ${topic}` : "all topics"} of link ${name}`} submit={verb} act={act}>
       <p>Paused topics stay readable. Records that the source deletes during a pause are never copied.</p>
     </FormDialog>
   );

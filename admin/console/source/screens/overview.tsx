@@ -1,5 +1,5 @@
 import { refreshMs, useDocument } from "../api";
-import { count, counted, rate, size } from "../format";
+import { count, counted, perSecond, rate, size } from "../format";
 import { Chart } from "../parts/chart";
 import { Empty, Facts, Loaded, Screen, Section } from "../parts/screen";
 import { Table } from "../parts/table";
@@ -39,9 +39,15 @@ function Health({ health }: { health: view.Health }) {
           <Prose text={health.risk.summary} />
         </p>
       )}
-      {health.findings.length > 0 && (
+      {health.findings.length > 0 && <HealthFindings findings={health.findings} />}
+    </div>
+  );
+}
+
+export function HealthFindings({ findings }: { findings: view.HealthFinding[] }) {
+  return (
         <ul>
-          {health.findings.map((finding) => (
+          {findings.map((finding) => (
             <li>
               <Badge tone={tones[finding.severity]}>{finding.severity}</Badge>
               <div>
@@ -65,25 +71,24 @@ function Health({ health }: { health: view.Health }) {
             </li>
           ))}
         </ul>
-      )}
-    </div>
-  );
+      );
 }
 
 function Cluster({ overview }: { overview: view.Overview }) {
-  const { traffic, brokers } = overview;
-  const last = traffic.at(-1);
+  const { traffic, brokers, silent } = overview;
+  const last = silent.length > 0 ? undefined : traffic.at(-1);
   const times = traffic.map((sample) => sample.at);
-  const perSecond = (bytes: number) => `${size(bytes)}/s`;
+  const state = (b: view.OverviewBroker): [Tone, string] =>
+    b.fenced ? ["bad", "fenced"] : silent.includes(b.id) ? ["warning", "no response"] : ["good", "active"];
   return (
     <>
       <Facts
         facts={{
           Topics: <a href="#/topics">{count(overview.topics)}</a>,
           Partitions: count(overview.partitions),
-          "Records in": `${rate(last?.records_in ?? 0)}/s`,
-          "Bytes in": perSecond(last?.bytes_in ?? 0),
-          "Bytes out": perSecond(last?.bytes_out ?? 0),
+          "Records in": perSecond(last?.records_in ?? -1, rate),
+          "Bytes in": perSecond(last?.bytes_in ?? -1, size),
+          "Bytes out": perSecond(last?.bytes_out ?? -1, size),
         }}
       />
       <Section title="Traffic in the last hour">
@@ -130,7 +135,7 @@ function Cluster({ overview }: { overview: view.Overview }) {
             },
             {
               head: "State",
-              cell: (b) => (b.fenced ? <Badge tone="bad">fenced</Badge> : <Badge tone="good">active</Badge>),
+              cell: (b) => <Badge tone={state(b)[0]}>{state(b)[1]}</Badge>,
             },
             { head: "Listeners", cell: (b) => b.listeners.map((listener) => <div>{listener}</div>) },
             brokers.some((b) => b.rack) && { head: "Rack", cell: (b) => b.rack },

@@ -1,4 +1,4 @@
-import { count, duration, unknown, visible } from "../format";
+import { count, lagTime, unknown, visible } from "../format";
 import { Facts, Section } from "../parts/screen";
 import { Table } from "../parts/table";
 import { TopicLink } from "../parts/text";
@@ -8,7 +8,8 @@ import { State } from "./groups";
 
 /** Queue shows a share group: its backlog, and the records that its members hold. */
 export function Queue({ group: { summary, partitions, members, coordinator, share } }: { group: view.Group }) {
-  const rows = partitions.map((p, i) => ({ ...p, ...share!.partitions[i]! }));
+  const unreported = { held: -1, deliveries: -1 };
+  const rows = partitions.map((p, i) => ({ ...p, ...share!.partitions[i]!, ...(Number(p.end) < 0 && unreported) }));
   const oldest = (p: view.GroupPartition) => {
     const offset = BigInt(p.committed) < BigInt(p.start) ? p.start : p.committed;
     const to = href(["topics", p.topic], { start: "offset", offset, partition: p.partition });
@@ -26,8 +27,8 @@ export function Queue({ group: { summary, partitions, members, coordinator, shar
         facts={{
           State: <State state={summary.state} />,
           Backlog: count(summary.lag),
-          Held: count(rows.reduce((sum, p) => sum + p.held, 0)),
-          "Oldest record": duration(1000 * summary.lag_seconds),
+          Held: count(rows.some((p) => p.held < 0) ? -1 : rows.reduce((sum, p) => sum + p.held, 0)),
+          "Oldest record": lagTime(summary),
           Members: count(summary.members),
           Coordinator: `broker ${coordinator}`,
         }}
@@ -43,11 +44,7 @@ export function Queue({ group: { summary, partitions, members, coordinator, shar
             { head: "Backlog", kind: "number", cell: (p) => count(p.lag) },
             { head: "Held", kind: "number", cell: (p) => count(p.held) },
             { head: "Oldest offset", kind: "number", cell: oldest },
-            {
-              head: "Its age",
-              kind: "number",
-              cell: (p) => `${p.at_least ? "≥ " : ""}${duration(1000 * p.lag_seconds)}`,
-            },
+            { head: "Its age", kind: "number", cell: lagTime },
             { head: "Its deliveries", kind: "number", cell: (p) => count(p.deliveries) },
             { head: "Members", kind: "number", cell: (p) => count(p.members) },
           ]}

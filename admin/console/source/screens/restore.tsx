@@ -1,11 +1,12 @@
-import { revision, useDocument } from "../api";
+import { useState } from "preact/hooks";
+import { useDocument } from "../api";
 import { count, counted, offset, size, unknown, visible } from "../format";
-import { Command, Loaded, Note, Screen, Section } from "../parts/screen";
-import { listQuery, Search, Table } from "../parts/table";
-import { Badge, Estimate, Prose, Time, type Tone } from "../parts/text";
-import { address, here, route } from "../route";
+import { Loaded, Note, orUnknown, Screen, Section } from "../parts/screen";
+import { Search, Table } from "../parts/table";
+import { Badge, Estimate, Name, Prose, Time, type Tone } from "../parts/text";
+import { address, go, href, route } from "../route";
 import * as view from "../view";
-import { BackupState, stateTone } from "./risk";
+import { toneOf, Verdict } from "./restore_verdict";
 
 const fates: Record<string, [Tone, string]> = {
   empty: ["warning", "restored empty: not tiered"],
@@ -15,97 +16,74 @@ const fates: Record<string, [Tone, string]> = {
 
 // The preview reads the bucket, so it is loaded once and on request, without polling.
 export function Restore() {
-  const { group_page, check } = route.value.query;
-  const query = { ...listQuery(), group_page, quick: check ? undefined : "true" };
-  const asked = useDocument<view.RestorePreview>(address(view.PathRestore, [], query));
+  const { check } = route.value.query;
+  const [round, setRound] = useState(0);
+  const refresh = () => (go(href(["restore"], { check }), "replaceState"), setRound(round + 1));
   return (
-    <Screen title="Restore" actions={<button onClick={() => revision.value++}>Refresh</button>}>
+    <Screen title="Restore" actions={<button onClick={refresh}>Refresh</button>}>
       <p class="soft">
         A preview of what could be restored from the bucket if all disks were lost now. This screen changes nothing.
       </p>
-      <Loaded asked={asked}>
-        {(preview) => (
-          <>
-            {preview.impossible ? (
-              <Note tone="warning">
-                <Prose text={preview.impossible} />
-              </Note>
-            ) : (
-              <Outcome preview={preview} />
-            )}
-            {preview.checkpoints.length > 0 && <Checkpoints checkpoints={preview.checkpoints} />}
-          </>
-        )}
-      </Loaded>
+      <Preview key={`${round} ${check}`} />
     </Screen>
   );
 }
 
-// Green means that nothing would be lost: the state is whole, and no record awaits its upload.
-function toneOf(state: string, lost: string): Tone {
-  return state === "whole" && Number(lost) > 0 ? "plain" : stateTone(state);
-}
-
-function Fate({ topic: { fate, state, lost, offsets } }: { topic: view.RestoreTopic }) {
-  if (fate !== "restored") return <Badge tone={fates[fate]?.[0]}>{fates[fate]?.[1] ?? fate}</Badge>;
-  const part = Number(offsets) > 0 ? "restored without its newest records" : "restored empty: nothing uploaded yet";
-  return <Badge tone={toneOf(state, lost)}>{state !== "whole" ? state : Number(lost) > 0 ? part : "restored"}</Badge>;
-}
-
-function Point({ point, estimated, state }: { point: view.RestorePoint; estimated: boolean; state: string }) {
-  const exact = estimated
-    ? "The point is complete. Only a check tells whether the restore would be exact."
-    : "The restore would be exact: the covered topics and the committed offsets are those of that instant.";
+function Preview() {
+  const { page, search, group_page, check } = route.value.query;
+  const fresh = page || search || group_page ? undefined : "true"; // turning a page does not read the bucket again
+  const query = { page, search, group_page, fresh, quick: check ? undefined : "true" };
+  const asked = useDocument<view.RestorePreview>(address(view.PathRestore, [], query));
   return (
-    <p>
-      A restore would use the restore point of <Time at={point.at} />. {point.exact && state === "whole" && exact}
-      {!point.exact && "The restore would not be exact: some partitions differ from that instant."}
-    </p>
+    <Loaded asked={asked}>
+      {(preview) => (
+        <>
+          {preview.impossible ? (
+            <Note tone="warning">
+              <Prose text={preview.impossible} />
+            </Note>
+          ) : (
+            <>
+              <Verdict preview={preview} />
+              <Outcome preview={preview} />
+            </>
+          )}
+          {preview.checkpoints.length > 0 && <Checkpoints checkpoints={preview.checkpoints} />}
+        </>
+      )}
+    </Loaded>
   );
 }
 
+function Fate({ topic: { fate, state, lost, offsets }, estimated }: { topic: view.RestoreTopic; estimated: boolean }) {
+  if (fate !== "restored") return <Badge tone={fates[fate]?.[0]}>{fates[fate]?.[1] ?? fate}</Badge>;
+  const part = Number(offsets) > 0 ? "restored without its newest records" : "restored empty: nothing uploaded yet";
+  const words = state !== "whole" ? state : Number(lost) < 0 ? "unknown" : Number(lost) > 0 ? part : "restored";
+  return <Badge tone={toneOf(state, lost, estimated)}>{words}</Badge>;
+}
+
 function Outcome({ preview }: { preview: view.RestorePreview }) {
-  const risk = preview.risk!;
+  const partition = {
+    head: "Partition",
+    cell: (p: view.RestoreDefect | view.RestoreInexact) => <Name name={`${p.topic}-${p.partition}`} />,
+  };
   return (
     <>
-      <div class={`card health ${toneOf(risk.state, preview.lost)}`}>
-        <p class="verdict">
-          <span>
-            <Prose text={risk.summary} />
-          </span>
-        </p>
-        <p class="soft">
-          <BackupState backup={risk.backup} />
-        </p>
-        {preview.point && <Point point={preview.point} estimated={preview.estimated} state={risk.state} />}
-        {preview.estimated && (
-          <p>
-            This is an estimate from the brokers, because a check would take many requests. No object was read.{" "}
-            <a href={here({ check: "true" })}>Check the bucket</a>
-          </p>
-        )}
-        {preview.directory && <p>The bucket is a directory. If its disk is lost too, nothing can be restored.</p>}
-        {preview.verified_at < 0 ? (
-          <p>
-            <Prose text="Older objects are not verified. Run `firn tier verify` to check that they still exist." />
-          </p>
-        ) : (
-          <p>
-            The objects in the bucket were last verified at <Time at={preview.verified_at} precision="minute" />.
-          </p>
-        )}
-        <p>To restore, run this on a machine with an empty data directory, while this cluster is not running:</p>
-        <Command text={preview.command} />
-      </div>
+      {preview.defects.length > 0 && (
+        <Section title="Problems in the bucket">
+          <Table
+            label="Problems in the bucket"
+            rows={preview.defects}
+            columns={[partition, { head: "Details", kind: "prose", cell: (p) => p.detail }]}
+          />
+        </Section>
+      )}
       {preview.point && preview.point.inexact.length > 0 && (
         <Section title="Partitions that differ from the restore point">
           <Table
             label="Partitions that differ"
             rows={preview.point.inexact}
-            columns={[
-              { head: "Partition", cell: (p) => `${p.topic}-${p.partition}` },
-              { head: "Reason", kind: "prose", cell: (p) => p.reason },
-            ]}
+            columns={[partition, { head: "Reason", kind: "prose", cell: (p) => p.reason }]}
           />
         </Section>
       )}
@@ -117,19 +95,23 @@ function Outcome({ preview }: { preview: view.RestorePreview }) {
           page={preview.page}
           empty="There are no topics."
           columns={[
-            { head: "Topic", cell: (t) => t.name },
+            { head: "Topic", cell: (t) => <Name name={t.name} /> },
             {
               head: "Outcome",
               cell: (t) => (
                 <>
-                  <Fate topic={t} />{" "}
+                  <Fate topic={t} estimated={preview.estimated} />{" "}
                   {t.damaged_objects > 0 && <Badge tone="bad">{counted(t.damaged_objects, "damaged object")}</Badge>}
                 </>
               ),
             },
             { head: "Records restored", kind: "number", cell: (t) => <Estimate offsets={t.offsets} /> },
             { head: "Size", kind: "number", cell: (t) => size(t.bytes) },
-            { head: "Records lost", kind: "number", cell: (t) => <Estimate offsets={t.lost} /> },
+            {
+              head: "Records lost",
+              kind: "number",
+              cell: (t) => (Number(t.lost) < 0 ? "unknown" : <Estimate offsets={t.lost} />),
+            },
             {
               head: "Lost from",
               cell: (t) => (Number(t.lost) > 0 ? <Time at={t.lost_from} precision="minute" /> : unknown),
@@ -149,10 +131,14 @@ function Outcome({ preview }: { preview: view.RestorePreview }) {
           rows={preview.groups}
           page={preview.group_page}
           pageName="group_page"
-          empty={preview.estimated ? "They are known only after a check." : "No group has committed offsets."}
+          empty={
+            preview.estimated
+              ? "They are known only after a check."
+              : orUnknown(preview.silent, "No group has committed offsets.")
+          }
           columns={[
-            { head: "Group", cell: (g) => visible(g.group) },
-            { head: "Topic", cell: (g) => g.topic },
+            { head: "Group", cell: (g) => <Name name={g.group} /> },
+            { head: "Topic", cell: (g) => <Name name={g.topic} /> },
             { head: "Partition", kind: "number", cell: (g) => g.partition },
             { head: "Current", kind: "number", cell: (g) => offset(g.committed) },
             {

@@ -107,6 +107,14 @@ function Tab({ topic, chosen }: { topic: view.Topic; chosen: string }) {
 function Partitions({ topic }: { topic: view.Topic }) {
   const { name, tiered, compacted } = topic.summary;
   const messages = (p: view.TopicPartition) => href(["topics", name], { partition: p.partition });
+  const leader = (p: view.TopicPartition) =>
+    p.leader < 0 ? (
+      <Badge tone="bad">offline</Badge>
+    ) : (
+      <>
+        {p.leader} {topic.silent.includes(p.leader) && <Badge tone="warning">no response</Badge>}
+      </>
+    );
   const inSync = (p: view.TopicPartition) => (
     <>
       {p.isr.join(", ")}{" "}
@@ -144,7 +152,7 @@ function Partitions({ topic }: { topic: view.Topic }) {
               </a>
             ),
           },
-          { head: "Leader", cell: (p) => (p.leader < 0 ? <Badge tone="bad">offline</Badge> : p.leader) },
+          { head: "Leader", cell: leader },
           { head: "Replicas", cell: (p) => p.replicas.join(", ") },
           { head: "ISR", cell: inSync },
           { head: "Start offset", kind: "number", cell: (p) => offset(p.start) },
@@ -217,7 +225,7 @@ function DeleteTopic({ name }: { name: string }) {
   return (
     <DeleteDialog noun="topic" path={view.PathTopics} name={name} then="#/topics">
       <Loaded asked={asked}>
-        {({ summary, readers, undo }) => (
+        {({ summary, readers, undo, silent }) => (
           <>
             <p>
               {undo
@@ -234,7 +242,11 @@ function DeleteTopic({ name }: { name: string }) {
               }}
             />
             {readers.length === 0 ? (
-              <p>No active group consumes this topic.</p>
+              <p>
+                {silent.length > 0
+                  ? "Whether a group consumes this topic is unknown."
+                  : "No active group consumes this topic."}
+              </p>
             ) : (
               <Note tone="warning">
                 Consumed by {counted(readers.length, "active group")}: {readers.join(", ")}

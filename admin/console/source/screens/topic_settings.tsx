@@ -1,9 +1,9 @@
 import { useState } from "preact/hooks";
 import { call, useDocument } from "../api";
 import { duration, size } from "../format";
-import { FormDialog, opens } from "../parts/dialog";
+import { FormDialog, opens, usePreview } from "../parts/dialog";
 import { Check, Field } from "../parts/form";
-import { Act, Loaded } from "../parts/screen";
+import { Act, Loaded, Note } from "../parts/screen";
 import { Search, Table } from "../parts/table";
 import { Badge, Prose } from "../parts/text";
 import { address, route } from "../route";
@@ -14,6 +14,11 @@ function meaning(name: string, value: string): string {
   const n = Number(value);
   if (!(n >= 1000 && n <= Number.MAX_SAFE_INTEGER)) return "";
   return name.endsWith(".ms") ? duration(n) : name.endsWith(".bytes") ? size(n) : "";
+}
+
+function typeHint({ name, type }: view.Setting): string {
+  if (name.endsWith(".ms")) return "Milliseconds, or a time such as 3d or 1h30m.";
+  return name.endsWith(".bytes") ? "Bytes, or a size such as 10GiB." : `Type: ${type}.`;
 }
 
 function Value({ name, value }: { name: string; value: string }) {
@@ -82,13 +87,21 @@ function Change({ path, setting }: { path: string; setting: view.Setting }) {
   const { name } = setting;
   const [value, setValue] = useState(setting.value);
   const [reset, setReset] = useState(false);
+  const { preview, load, discard } = usePreview<view.SettingsPreview>();
+  // A change with warnings takes a second submit.
   const act = async () => {
-    const body: view.SettingsChange = reset ? { reset: [name] } : { set: { [name]: value.trim() } };
-    await call("PATCH", path, { body });
-    return { done: reset ? `Reset \`${name}\` to its default.` : `Set \`${name}\` to \`${value.trim()}\`.` };
+    const body: view.SettingsChange = reset ? { reset: [name] } : { set: { [name]: value } };
+    const checked = preview ?? (await load(call("POST", `${path}/preview`, { body })));
+    if (!checked || (!preview && checked.warnings.length > 0)) return undefined;
+    await call("PATCH", path, { body: checked.change }).finally(discard);
+    return {
+      done: reset ? `Reset \`${name}\` to its default.` : `Set \`${name}\` to \`${checked.change.set?.[name]}\`.`,
+    };
   };
+  const warnings = preview?.warnings ?? [];
+  const submit = preview?.removes ? "Save and remove records" : warnings.length > 0 ? "Save anyway" : "Save";
   return (
-    <FormDialog title={name} submit="Save" act={act}>
+    <FormDialog title={name} submit={submit} danger={preview?.removes} onInput={discard} act={act}>
       <p>
         <Prose text={setting.help} />
       </p>
@@ -98,11 +111,20 @@ function Change({ path, setting }: { path: string; setting: view.Setting }) {
           name="value"
           value={value}
           onValue={setValue}
-          hint={meaning(name, value) || `Type: ${setting.type}.`}
+          hint={meaning(name, value) || typeHint(setting)}
         />
       )}
       {setting.origin === "topic" && (
         <Check label={`Reset to the default (${setting.default || "empty"})`} checked={reset} onChecked={setReset} />
+      )}
+      {warnings.length > 0 && (
+        <Note tone={preview?.removes ? "bad" : "warning"}>
+          {warnings.map((text) => (
+            <p>
+              <Prose text={text} />
+            </p>
+          ))}
+        </Note>
       )}
     </FormDialog>
   );

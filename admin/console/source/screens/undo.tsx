@@ -3,15 +3,16 @@ import { call, refreshMs, useDocument } from "../api";
 import { count, counted, duration, offset, size, unknown } from "../format";
 import { FormDialog, opens } from "../parts/dialog";
 import { Check, Field, pairs, type Values } from "../parts/form";
-import { Act, Note, Section } from "../parts/screen";
+import { Act, Note, Section, Unloaded } from "../parts/screen";
 import { Table } from "../parts/table";
-import { Time, TopicLink } from "../parts/text";
+import { Name, Time, TopicLink } from "../parts/text";
 import { address } from "../route";
 import * as view from "../view";
 
 export function Undo() {
-  const { data } = useDocument<view.Undo>(view.PathUndo, refreshMs);
-  if (!data) return null;
+  const asked = useDocument<view.Undo>(view.PathUndo, refreshMs);
+  const { data } = asked;
+  if (!data) return <Unloaded title="Deleted topics and hidden records" asked={asked} />;
   const bringBack = (what: string, dialog: () => void) => (
     <Act may={data.change} kind="small" label={`Bring back ${what}`} onClick={dialog}>
       Bring back
@@ -26,7 +27,7 @@ export function Undo() {
             rows={data.topics}
             pageName="deleted"
             columns={[
-              { head: "Name", cell: (t) => t.topic },
+              { head: "Name", cell: (t) => <Name name={t.topic} /> },
               { head: "Deleted", cell: (t) => <Time at={t.deleted_at} /> },
               { head: "Partitions", kind: "number", cell: (t) => count(t.partitions.length) },
               { head: "Remote size", kind: "number", cell: (t) => size(t.bytes) },
