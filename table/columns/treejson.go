@@ -1,21 +1,16 @@
 package columns
 
 import (
-	"bytes"
 	"encoding/base64"
 	"math"
-	"math/big"
 	"strconv"
 	"time"
+
+	"github.com/firnlog/firn/internal/schema/logical"
 )
 
-const (
-	// Day is the unit of a Date.
-	Day = 24 * time.Hour
-	// MaxPlainScale is the highest decimal scale that AppendDecimal writes without an exponent. It equals PostgreSQL's
-	// maximum scale.
-	MaxPlainScale = 16383
-)
+// Day is the unit of a Date.
+const Day = logical.Day
 
 // AppendJSON appends t.Data[at] to dst as compact JSON. Bytes are written in base64. Dates, times and decimals are
 // strings, except for out-of-range dates and times and Integer decimals. Upsert keys are stored in this form, so it
@@ -40,9 +35,9 @@ func (t *Tree) AppendJSON(dst []byte, at int) []byte {
 		return append(base64.StdEncoding.AppendEncode(append(dst, '"'), t.Content(at)), '"')
 	case Decimal:
 		if d.Type.Integer {
-			return AppendDecimal(dst, t.Content(at), 0)
+			return logical.AppendDecimal(dst, t.Content(at), 0)
 		}
-		return append(AppendDecimal(append(dst, '"'), t.Content(at), d.Type.Scale), '"')
+		return append(logical.AppendDecimal(append(dst, '"'), t.Content(at), d.Type.Scale), '"')
 	case Struct:
 		if d.Type.Tag != "" {
 			return append(t.appendStruct(appendName(append(dst, '{'), d.Type.Tag), d), '}')
@@ -92,46 +87,7 @@ func appendFloat(dst []byte, f float64, size int) []byte {
 	return strconv.AppendFloat(dst, f, 'g', -1, size)
 }
 
-// AppendTime appends a count of units as the JSON string of a date or time, or as a number if it is out of range.
+// AppendTime is logical.AppendTime for a column type.
 func AppendTime(dst []byte, kind Type, count int64, unit time.Duration) []byte {
-	var t time.Time
-	switch {
-	case kind == TimeOfDay && (count < 0 || count >= int64(Day/unit)), kind == Date && count != int64(int32(count)):
-		return strconv.AppendInt(dst, count, 10)
-	case kind == Date:
-		t = time.Unix(count*int64(Day/time.Second), 0)
-	default:
-		perSecond := int64(time.Second / unit)
-		t = time.Unix(count/perSecond, count%perSecond*int64(unit))
-	}
-	layout := time.RFC3339Nano
-	switch kind {
-	case Date:
-		layout = time.DateOnly
-	case TimeOfDay:
-		layout = "15:04:05.999999999"
-	case LocalTimestamp:
-		layout = "2006-01-02T15:04:05.999999999"
-	}
-	return append(t.UTC().AppendFormat(append(dst, '"'), layout), '"')
-}
-
-// AppendDecimal appends the digits of a decimal whose unscaled value is a big-endian two's complement.
-func AppendDecimal(dst, unscaled []byte, scale int) []byte {
-	var n big.Int
-	if n.SetBytes(unscaled); len(unscaled) > 0 && int8(unscaled[0]) < 0 {
-		dst = append(dst, '-')
-		n.Sub(new(big.Int).Lsh(big.NewInt(1), uint(8*len(unscaled))), &n)
-	}
-	digits := n.Append(make([]byte, 0, MaxPrecision), 10)
-	switch point := len(digits) - scale; {
-	case scale == 0:
-		return append(dst, digits...)
-	case scale < 0 || scale > MaxPlainScale:
-		return strconv.AppendInt(append(append(dst, digits...), 'E'), int64(-scale), 10)
-	case point > 0:
-		return append(append(append(dst, digits[:point]...), '.'), digits[point:]...)
-	default:
-		return append(append(append(dst, "0."...), bytes.Repeat([]byte("0"), -point)...), digits...)
-	}
+	return logical.AppendTime(dst, logical.Kind(kind), count, unit)
 }

@@ -6,6 +6,8 @@ import (
 	"strconv"
 	"time"
 	"unicode/utf8"
+
+	"github.com/firnlog/firn/internal/schema/logical"
 )
 
 // The range [firstMicros, endMicros) covers the years 1 to 9999 in Unix microseconds. Decoded dates and timestamps
@@ -117,7 +119,7 @@ func (r *Rows) fromDecimal(unscaled []byte, scale int, n *node) (bits uint64, fi
 	case n.kind != Decimal && n.kind != String:
 		return 0, false
 	case n.kind == String || !small || scale != n.scale:
-		r.name = AppendDecimal(r.name[:0], unscaled, scale)
+		r.name = logical.AppendDecimal(r.name[:0], unscaled, scale)
 		return r.fromText(r.name, n)
 	case n.precision <= LongPrecision:
 		limit := int64(math.Pow10(n.precision))

@@ -7,6 +7,7 @@ import (
 	"strconv"
 
 	"github.com/firnlog/firn/internal/jsonscan"
+	"github.com/firnlog/firn/internal/schema/logical"
 	"github.com/firnlog/firn/table/columns"
 )
 
@@ -104,7 +105,7 @@ func appendDecimal(dst, whole, unscaled []byte, scale int) []byte {
 	if err != nil || len(complement) == 0 {
 		return append(dst, whole...)
 	}
-	return append(columns.AppendDecimal(append(dst, '"'), complement, scale), '"')
+	return append(logical.AppendDecimal(append(dst, '"'), complement, scale), '"')
 }
 
 // elements calls visit for each element of a valid JSON array. It does nothing for other JSON values.

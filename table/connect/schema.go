@@ -4,10 +4,10 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"strconv"
 	"strings"
 	"time"
 
+	"github.com/firnlog/firn/internal/schema/logical"
 	"github.com/firnlog/firn/table/columns"
 )
 
@@ -37,10 +37,6 @@ type Schema struct {
 
 	precision, scale int // set for a decimal
 }
-
-// VariableScaleDecimal is the name of Debezium's logical type for a decimal without a fixed scale: a struct of "scale"
-// and the unscaled "value".
-const VariableScaleDecimal = "io.debezium.data.VariableScaleDecimal"
 
 // form identifies how a value is encoded in a JSON payload, and thus which conversion appendPlain applies.
 type form uint8
@@ -124,39 +120,24 @@ func (s *Schema) resolvePrimitive() error {
 
 // resolveLogical applies a logical type. An unknown one keeps its underlying type.
 func (s *Schema) resolveLogical() error {
-	const connect, debezium = "org.apache.kafka.connect.data.", "io.debezium.time."
-	set := func(kind columns.Type, form form, unit time.Duration) {
-		s.column.Type, s.form, s.unit = kind, form, unit
-	}
-	switch s.Name {
-	case connect + "Decimal":
-		return s.resolveDecimal()
-	case VariableScaleDecimal: // stored as a string, because a decimal column has a fixed scale
-		set(columns.String, formVariableDecimal, 0)
-	case connect + "Date", debezium + "Date":
-		set(columns.Date, formCount, columns.Day)
-	case connect + "Time", debezium + "Time":
-		set(columns.TimeOfDay, formCount, time.Millisecond)
-	case debezium + "MicroTime":
-		set(columns.TimeOfDay, formCount, time.Microsecond)
-	case debezium + "NanoTime":
-		set(columns.TimeOfDay, formCount, time.Nanosecond)
-	case connect + "Timestamp":
-		set(columns.Timestamp, formCount, time.Millisecond)
-	case debezium + "Timestamp":
-		set(columns.LocalTimestamp, formCount, time.Millisecond)
-	case debezium + "MicroTimestamp":
-		set(columns.LocalTimestamp, formCount, time.Microsecond)
-	case debezium + "NanoTimestamp":
-		set(columns.LocalTimestamp, formCount, time.Nanosecond)
-	case debezium + "ZonedTimestamp":
-		set(columns.Timestamp, formPlain, 0)
-	case debezium + "IsoDate":
-		set(columns.Date, formUTC, 0)
-	case debezium + "IsoTime":
-		set(columns.TimeOfDay, formUTC, 0)
-	case debezium + "IsoTimestamp":
-		set(columns.LocalTimestamp, formUTC, 0)
+	t, valid := logical.OfConnect(s.Name, func(name string) string {
+		return strings.Trim(string(s.Parameters[name]), `"`)
+	})
+	switch {
+	case !valid:
+		return fmt.Errorf("the decimal %.40q has no scale", s.Field)
+	case t.Kind == "":
+	case t.Kind == logical.Decimal:
+		s.form, s.precision, s.scale = formDecimal, t.Precision, t.Scale
+		s.column = columns.DecimalOf(t.Precision-t.Scale, t.Scale)
+	case t.Kind == logical.VariableDecimal: // stored as a string, because a decimal column has a fixed scale
+		s.column.Type, s.form = columns.String, formVariableDecimal
+	case t.Unit != 0:
+		s.column.Type, s.form, s.unit = columns.Type(t.Kind), formCount, t.Unit
+	case t.EndsInZ():
+		s.column.Type, s.form = columns.Type(t.Kind), formUTC
+	default:
+		s.column.Type, s.form = columns.Type(t.Kind), formPlain
 	}
 	return nil
 }
@@ -173,25 +154,6 @@ func LogicalType(name string, parameters map[string]json.RawMessage) *columns.So
 		return &columns.SourceType{Type: columns.Decimal, Precision: s.precision, Scale: s.scale}
 	}
 	return &columns.SourceType{Type: s.column.Type, Unit: s.unit}
-}
-
-func (s *Schema) resolveDecimal() error {
-	scale, valid := s.parameter("scale")
-	if !valid {
-		return fmt.Errorf("the decimal %.40q has no scale", s.Field)
-	}
-	precision, valid := s.parameter("connect.decimal.precision")
-	if !valid || precision < 1 {
-		precision = columns.MaxPrecision
-	}
-	s.form, s.precision, s.scale = formDecimal, precision, scale
-	s.column = columns.DecimalOf(precision-scale, scale)
-	return nil
-}
-
-func (s *Schema) parameter(name string) (value int, valid bool) {
-	n, err := strconv.ParseInt(strings.Trim(string(s.Parameters[name]), `"`), 10, 16)
-	return int(n), err == nil
 }
 
 // after returns the schema of the new row in Debezium's envelope, or nil.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"math"
 
+	"github.com/firnlog/firn/internal/schema/logical"
 	"github.com/firnlog/firn/table/columns"
 )
 
@@ -55,7 +56,7 @@ func appendDatum(dst []byte, tree *columns.Tree, at int) []byte {
 	case columns.Double:
 		return appendFloat(dst, math.Float64frombits(d.Bits), 64)
 	case columns.Decimal:
-		return columns.AppendDecimal(dst, tree.Content(at), d.Type.Scale)
+		return logical.AppendDecimal(dst, tree.Content(at), d.Type.Scale)
 	case columns.List:
 		dst = append(dst, '[')
 		for element := tree.First(at); element != 0; element = tree.Next(element) {

@@ -19,7 +19,7 @@ import (
 
 func oneField(kind string) string { return typedtest.Record(`{"name":"f","type":` + kind + `}`) }
 
-func logical(kind, name string) string {
+func withLogicalType(kind, name string) string {
 	return fmt.Sprintf(`{"type":%q,"logicalType":%q}`, kind, name)
 }
 
@@ -59,17 +59,17 @@ func TestAvroTypes(t *testing.T) {
 		{decimal(38, 1), rat("-123456789012345678901234567890.5"), "decimal(38,1)", "-123456789012345678901234567890.5"},
 		{decimal(50, 2), rat("0.05"), "string", `"0.05"`},
 		{`{"type":"fixed","name":"D","size":16,"logicalType":"decimal","precision":12,"scale":1}`, rat("-0.5"), "decimal(12,1)", "-0.5"},
-		{logical("bytes", "big-decimal"), rat("1.25"), "string", `"1.25"`},
+		{withLogicalType("bytes", "big-decimal"), rat("1.25"), "string", `"1.25"`},
 		{`{"type":"fixed","name":"U","size":16,"logicalType":"uuid"}`, [16]byte{1, 15: 255}, "string", `"01000000-0000-0000-0000-0000000000ff"`},
 		{`{"type":"fixed","name":"U","size":12,"logicalType":"duration"}`, [12]byte{1, 4: 2, 8: 3}, "struct<months:long days:long milliseconds:long>", `{"months":1,"days":2,"milliseconds":3}`},
-		{logical("int", "date"), -1, "date", `"1969-12-31"`},
-		{logical("int", "time-millis"), time.Hour, "time", `"01:00:00"`},
-		{logical("long", "time-micros"), int64(-1), "time", `null {"f":-1}`},
-		{logical("long", "timestamp-millis"), moment, "timestamp", `"2013-01-31T10:00:00.005Z"`},
-		{logical("long", "timestamp-millis"), int64(1) << 61, "timestamp", `null {"f":"73071226-02-26T19:48:13.952Z"}`},
-		{logical("long", "timestamp-nanos"), int64(-1), "timestamp", `"1969-12-31T23:59:59.999999Z" {"f":"1969-12-31T23:59:59.999999999Z"}`},
-		{logical("long", "local-timestamp-micros"), moment, "local_timestamp", `"2013-01-31T10:00:00.005"`},
-		{logical("string", "date"), "x", "string", `"x"`},
+		{withLogicalType("int", "date"), -1, "date", `"1969-12-31"`},
+		{withLogicalType("int", "time-millis"), time.Hour, "time", `"01:00:00"`},
+		{withLogicalType("long", "time-micros"), int64(-1), "time", `null {"f":-1}`},
+		{withLogicalType("long", "timestamp-millis"), moment, "timestamp", `"2013-01-31T10:00:00.005Z"`},
+		{withLogicalType("long", "timestamp-millis"), int64(1) << 61, "timestamp", `null {"f":"73071226-02-26T19:48:13.952Z"}`},
+		{withLogicalType("long", "timestamp-nanos"), int64(-1), "timestamp", `"1969-12-31T23:59:59.999999Z" {"f":"1969-12-31T23:59:59.999999999Z"}`},
+		{withLogicalType("long", "local-timestamp-micros"), moment, "local_timestamp", `"2013-01-31T10:00:00.005"`},
+		{withLogicalType("string", "date"), "x", "string", `"x"`},
 		{debezium("long", "Timestamp"), moment.UnixMilli(), "local_timestamp", `"2013-01-31T10:00:00.005"`},
 		{debezium("long", "MicroTimestamp"), moment.UnixMicro(), "local_timestamp", `"2013-01-31T10:00:00.005"`},
 		{debezium("string", "ZonedTimestamp"), "2013-01-31T11:00:00+01:00", "timestamp", `"2013-01-31T10:00:00Z"`},
@@ -107,9 +107,9 @@ func TestAChangedTypeKeepsItsValueOrGoesToOther(t *testing.T) {
 		{decimal(3, 1), decimal(30, 1), rat("-100"), "-100.0", `null {"f":"-100.0"}`},
 		{decimal(5, 1), decimal(5, 2), rat("1.5"), "1.5", ""},
 		{decimal(5, 1), decimal(5, 2), rat("1.25"), `null {"f":"1.25"}`, ""},
-		{logical("long", "timestamp-millis"), logical("long", "timestamp-micros"), 1, `"1970-01-01T00:00:00.000001Z"`, ""},
-		{logical("long", "timestamp-millis"), `"long"`, 1, `null {"f":1}`, ""},
-		{logical("long", "timestamp-millis"), debezium("long", "Timestamp"), 0, `null {"f":"1970-01-01T00:00:00"}`, ""},
+		{withLogicalType("long", "timestamp-millis"), withLogicalType("long", "timestamp-micros"), 1, `"1970-01-01T00:00:00.000001Z"`, ""},
+		{withLogicalType("long", "timestamp-millis"), `"long"`, 1, `null {"f":1}`, ""},
+		{withLogicalType("long", "timestamp-millis"), debezium("long", "Timestamp"), 0, `null {"f":"1970-01-01T00:00:00"}`, ""},
 		{list(`"int"`), list(`"long"`), []int{1, 1 << 31}, "[1,2147483648]", `[1,null] {"f":[1,2147483648]}`},
 		{inner(`"int"`), inner(`"long"`), object{"x": 1 << 31}, `{"x":2147483648}`, `{"x":null} {"f":{"x":2147483648}}`},
 		{list(`"int"`), `"int"`, 1, `null {"f":1}`, ""},

@@ -7,12 +7,11 @@ import (
 	"hash/fnv"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/twmb/avro"
 
+	"github.com/firnlog/firn/internal/schema/logical"
 	"github.com/firnlog/firn/table/columns"
-	"github.com/firnlog/firn/table/connect"
 )
 
 // avroEncoding identifies the binary encoding of an Avro type.
@@ -113,9 +112,7 @@ func (c *avroCompiler) compile(node *avro.SchemaNode, namespace string) *avroTyp
 	default:
 		return c.lookUp(node.Type, namespace)
 	}
-	if !t.applyConnect(node) {
-		t.applyLogical(node)
-	}
+	t.applyLogical(logical.OfAvro(node))
 	return t
 }
 
@@ -154,7 +151,7 @@ func (c *avroCompiler) define(node *avro.SchemaNode) *avroType {
 			})
 		}
 		t.size = costOf(t.source)
-		if name == connect.VariableScaleDecimal && hasTypes(t.source, columns.Int, columns.Binary) {
+		if name == logical.VariableScaleDecimal && hasTypes(t.source, columns.Int, columns.Binary) {
 			t.asText((*reader).variableDecimal)
 		}
 	}
@@ -206,27 +203,6 @@ func (c *avroCompiler) tagRecords(union *avroType) {
 	}
 }
 
-// applyConnect applies a Kafka Connect or Debezium logical type if it suits t's encoding. It returns false if node has
-// no such type, or an invalid decimal. Such a type takes precedence over Avro's, because Connect declares a decimal of
-// unknown precision to Avro as having 64 digits.
-func (t *avroType) applyConnect(node *avro.SchemaNode) (applied bool) {
-	name, _ := node.Props["connect.name"].(string)
-	parameters, _ := node.Props["connect.parameters"].(map[string]any)
-	switch logical := connect.LogicalType(name, connectParameters(parameters)); {
-	case logical == nil:
-		return false
-	case logical.Type == columns.Decimal:
-		return t.asDecimal(logical.Precision, logical.Scale)
-	case logical.Unit != 0 && (t.encoding == avroInt || t.encoding == avroLong):
-		t.source, t.declared = logical, logical
-	case logical.Unit == 0 && t.encoding == avroString:
-		if t.declared = logical; logical.Type != columns.Timestamp {
-			t.convert = (*reader).cutZone
-		}
-	}
-	return true
-}
-
 func connectParameters(given map[string]any) map[string]json.RawMessage {
 	parameters := map[string]json.RawMessage{}
 	for _, name := range []string{"scale", "connect.decimal.precision"} {
@@ -238,50 +214,26 @@ func connectParameters(given map[string]any) map[string]json.RawMessage {
 	return parameters
 }
 
-// applyLogical applies one of Avro's logical types. As the specification says, an unknown or invalid one is ignored.
-func (t *avroType) applyLogical(node *avro.SchemaNode) {
-	count := func(kind columns.Type, unit time.Duration) { t.source.Type, t.source.Unit = kind, unit }
-	switch node.Type + " " + node.LogicalType {
-	case "int date":
-		count(columns.Date, columns.Day)
-	case "int time-millis":
-		count(columns.TimeOfDay, time.Millisecond)
-	case "long time-micros":
-		count(columns.TimeOfDay, time.Microsecond)
-	case "long timestamp-millis":
-		count(columns.Timestamp, time.Millisecond)
-	case "long timestamp-micros":
-		count(columns.Timestamp, time.Microsecond)
-	case "long timestamp-nanos":
-		count(columns.Timestamp, time.Nanosecond)
-	case "long local-timestamp-millis":
-		count(columns.LocalTimestamp, time.Millisecond)
-	case "long local-timestamp-micros":
-		count(columns.LocalTimestamp, time.Microsecond)
-	case "long local-timestamp-nanos":
-		count(columns.LocalTimestamp, time.Nanosecond)
-	case "bytes decimal", "fixed decimal":
-		t.asDecimal(node.Precision, node.Scale)
-	case "bytes big-decimal":
+func (t *avroType) applyLogical(as logical.Type) {
+	switch as.Kind {
+	case "":
+	case logical.Decimal:
+		*t.source = columns.SourceType{Type: columns.Decimal, Precision: as.Precision, Scale: as.Scale}
+		t.convert = func(r *reader, at int) { r.checkDecimal(r.Content(at), as.Scale) }
+	case logical.VariableDecimal:
 		t.asText((*reader).bigDecimal)
-	case "fixed uuid":
-		if t.size == 16 {
-			t.asText((*reader).uuid)
-		}
-	case "fixed duration":
-		if t.size == 12 {
-			t.asDuration()
+	case logical.UUID:
+		t.asText((*reader).uuid)
+	case logical.Interval:
+		t.asDuration()
+	default:
+		t.declared = &columns.SourceType{Type: columns.Type(as.Kind), Unit: as.Unit}
+		if as.Unit != 0 {
+			t.source = t.declared
+		} else if as.EndsInZ() {
+			t.convert = (*reader).cutZone
 		}
 	}
-}
-
-func (t *avroType) asDecimal(precision, scale int) (valid bool) {
-	if t.encoding != avroBytes && t.encoding != avroFixed || precision < 1 {
-		return false
-	}
-	*t.source = columns.SourceType{Type: columns.Decimal, Precision: precision, Scale: scale}
-	t.convert = func(r *reader, at int) { r.checkDecimal(r.Content(at), scale) }
-	return true
 }
 
 func (t *avroType) asText(text func(r *reader, at int) (span uint64)) {

@@ -90,8 +90,8 @@ func TestDebeziumEventsInEachFormat(t *testing.T) {
 // mixedValues returns a record of each format. Their fields partly have the same names and other types.
 func mixedValues(tb *table) []string {
 	return []string{
-		tb.Avro(subject, typedtest.Record(`{"name":"n","type":`+decimal(20, 2)+`},{"name":"self","type":["null","Row",`+logical("bytes", "big-decimal")+
-			`]},{"name":"by","type":{"type":"map","values":{"type":"array","items":["null","string"]}}},{"name":"at","type":`+logical("long", "timestamp-nanos")+`}`))(
+		tb.Avro(subject, typedtest.Record(`{"name":"n","type":`+decimal(20, 2)+`},{"name":"self","type":["null","Row",`+withLogicalType("bytes", "big-decimal")+
+			`]},{"name":"by","type":{"type":"map","values":{"type":"array","items":["null","string"]}}},{"name":"at","type":`+withLogicalType("long", "timestamp-nanos")+`}`))(
 			object{"n": rat("1.5"), "self": nil, "by": object{"a": []any{"b", nil}, "c": []any{}}, "at": 1000}),
 		tb.protobuf(mixedMessage).encode(0, `{"list":[1],"by":{"1":{"a":2}},"nested":{"b":["c"]},"self":{},"at":"2013-01-31T10:00:00Z","any":{"a":[1]}}`),
 		tb.Add(subject, format.JSON, `{"properties":{"text":{"type":"object","additionalProperties":{"type":"integer"}}}}`) + `{"text":{"a":1}}`,

@@ -7,6 +7,7 @@ import (
 
 	"github.com/firnlog/firn/internal/schema/jsonschema"
 	"github.com/firnlog/firn/internal/schema/jsontree"
+	"github.com/firnlog/firn/internal/schema/logical"
 	"github.com/firnlog/firn/table/columns"
 	"github.com/firnlog/firn/table/connect"
 )
@@ -191,7 +192,7 @@ func withConnectType(s *connect.Schema, node *jsontree.Object) *connect.Schema {
 	}
 	name := node.String("title")
 	parameters := connectParameters(objectIn(node, "connect.parameters").Values)
-	if name == connect.VariableScaleDecimal || connect.LogicalType(name, parameters) != nil {
+	if name == logical.VariableScaleDecimal || connect.LogicalType(name, parameters) != nil {
 		return &connect.Schema{Type: "bytes", Name: name, Parameters: parameters}
 	}
 	return s

@@ -75,7 +75,7 @@ func (c protoCompiler) message(descriptor protoreflect.MessageDescriptor) *proto
 	}
 	m.source.Members = append(m.source.Members, columns.Member{Name: UnknownFields, Type: sourceType("")})
 	m.cost = costOf(m.source)
-	m.applyWellKnown(name)
+	m.applyWellKnown(descriptor)
 	return m
 }
 

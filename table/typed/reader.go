@@ -4,6 +4,7 @@ import (
 	"errors"
 	"unicode/utf8"
 
+	"github.com/firnlog/firn/internal/schema/logical"
 	"github.com/firnlog/firn/table/columns"
 )
 
@@ -127,7 +128,7 @@ func (r *reader) checkDecimal(unscaled []byte, scale int) bool {
 	if len(unscaled) > maxDecimalBytes {
 		r.fail(errTooLarge)
 	}
-	return r.spend(min(max(scale, 0), columns.MaxPlainScale))
+	return r.spend(min(max(scale, 0), logical.MaxPlainScale))
 }
 
 // decimalText appends a variable-scale decimal to r.Bytes as text, and returns its columns.Span.
@@ -135,7 +136,7 @@ func (r *reader) decimalText(unscaled []byte, scale int32) (span uint64) {
 	if !r.checkDecimal(unscaled, int(scale)) {
 		return 0
 	}
-	return r.keep(columns.AppendDecimal(r.Bytes, unscaled, int(scale)))
+	return r.keep(logical.AppendDecimal(r.Bytes, unscaled, int(scale)))
 }
 
 // costOf returns the amount charged to reader.budget for one value of the struct type t.

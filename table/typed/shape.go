@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/firnlog/firn/internal/schema/jsontree"
+	"github.com/firnlog/firn/internal/schema/logical"
 	"github.com/firnlog/firn/table/columns"
 	"github.com/firnlog/firn/table/connect"
 )
@@ -70,7 +71,7 @@ func plainDefault(value any, t *columns.SourceType) []byte {
 		}
 	case []byte:
 		if t.Type == columns.Decimal && len(value) <= maxDecimalBytes {
-			return append(columns.AppendDecimal([]byte(`"`), value, t.Scale), '"')
+			return append(logical.AppendDecimal([]byte(`"`), value, t.Scale), '"')
 		}
 	}
 	text, err := json.Marshal(value)

@@ -2,38 +2,36 @@ package typed
 
 import (
 	"math"
-	"slices"
 	"time"
 
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"github.com/firnlog/firn/internal/schema/logical"
 	"github.com/firnlog/firn/table/columns"
 	"github.com/firnlog/firn/table/connect"
 )
 
-const confluentDecimal = "confluent.type.Decimal"
-
-// applyWellKnown maps a well-known message, such as google.protobuf.Timestamp, to the corresponding column type. Anyone
-// can define a message with such a name, so its fields are checked too. An invalid value stays a struct, and so does
-// not fit the column.
-func (m *protoMessage) applyWellKnown(name protoreflect.FullName) {
-	const i32, i64 = columns.Int, columns.Long
-	as := func(kind columns.Type, unit time.Duration, convert func(*reader, int), fields ...columns.Type) {
-		nested := slices.ContainsFunc(m.fields, func(f *protoField) bool { return f.message != nil })
-		if !nested && hasTypes(m.source, fields...) {
-			m.declared, m.convert = &columns.SourceType{Type: kind, Unit: unit}, convert
-		}
+// applyWellKnown maps a well-known message, such as google.protobuf.Timestamp, to the corresponding column type. An
+// invalid value stays a struct, and so does not fit the column.
+func (m *protoMessage) applyWellKnown(descriptor protoreflect.MessageDescriptor) {
+	as := logical.OfMessage(descriptor)
+	if as.Kind != "" {
+		m.declared = &columns.SourceType{Type: columns.Type(as.Kind), Unit: as.Unit}
 	}
-	switch name {
-	case "google.protobuf.Timestamp":
+	switch as.Kind {
+	case logical.Timestamp:
 		fine := &columns.SourceType{Type: columns.Timestamp, Unit: time.Nanosecond}
-		as(columns.Timestamp, time.Microsecond, func(r *reader, at int) { r.timestamp(at, m.declared, fine) }, i64, i32)
-	case "google.type.Date":
-		as(columns.Date, columns.Day, m.date, i32, i32, i32)
-	case "google.type.TimeOfDay":
-		as(columns.TimeOfDay, time.Nanosecond, m.timeOfDay, i32, i32, i32, i32)
-	case confluentDecimal:
-		as(columns.String, 0, m.decimal, columns.Binary, i64, i32)
+		m.convert = func(r *reader, at int) { r.timestamp(at, m.declared, fine) }
+	case logical.Date, logical.TimeOfDay:
+		m.convert = func(r *reader, at int) {
+			if count, valid := as.Count(func(member int) int64 { return r.integer(at, member) }); valid {
+				r.Set(at, m.declared, uint64(count))
+			}
+		}
+	case logical.VariableDecimal:
+		m.declared, m.convert = sourceType(columns.String), m.decimal
+	}
+	switch descriptor.FullName() {
 	case "google.protobuf.Struct", "google.protobuf.Value", "google.protobuf.ListValue":
 		if len(m.fields) == 1 || len(m.fields) > 0 && len(m.fields[0].oneof) == len(m.fields) {
 			m.declared, m.convert = sourceType(columns.JSON), m.unwrap
@@ -64,26 +62,6 @@ func (r *reader) timestamp(at int, coarse, fine *columns.SourceType) {
 	}
 }
 
-func (m *protoMessage) date(r *reader, at int) {
-	year, month, day := int(r.integer(at, 0)), time.Month(r.integer(at, 1)), int(r.integer(at, 2))
-	t := time.Date(year, month, day, 0, 0, 0, 0, time.UTC)
-	if year > 0 && t.Month() == month && t.Day() == day { // reject partial dates, in which the year, month or day is 0
-		r.Set(at, m.declared, uint64(t.Unix()/int64(columns.Day/time.Second)))
-	}
-}
-
-func (m *protoMessage) timeOfDay(r *reader, at int) {
-	var nanos uint64
-	for i, limit := range [...]uint64{24, 60, 60, uint64(time.Second)} {
-		part := uint64(r.integer(at, i))
-		if part >= limit {
-			return
-		}
-		nanos = nanos*limit + part
-	}
-	r.Set(at, m.declared, nanos)
-}
-
 func (m *protoMessage) decimal(r *reader, at int) {
 	r.Set(at, m.declared, r.decimalText(r.Content(int(r.Data[at].Bits)), int32(r.integer(at, 2))))
 }
@@ -102,7 +80,7 @@ func (m *protoMessage) unwrap(r *reader, at int) {
 
 // fixedDecimal returns the type of a confluent.type.Decimal whose field declares a scale, or nil.
 func fixedDecimal(field protoreflect.FieldDescriptor) *columns.SourceType {
-	if field.Message().FullName() != confluentDecimal {
+	if field.Message().FullName() != logical.ConfluentDecimal {
 		return nil
 	}
 	parameters := map[string]any{}
