@@ -35,6 +35,7 @@ func (v viewer) decodePermitted(ctx context.Context, frame schema.Frame) (schema
 				"read", id)
 		}
 	}
+	frame.MayRead = v.mayRead
 	return v.registry.Decode(ctx, frame)
 }
 

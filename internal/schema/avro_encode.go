@@ -66,6 +66,15 @@ type avroEncoding struct {
 	depth int
 	// inBase64 is true if the JSON has bytes in Base64, rather than as one character each.
 	inBase64 bool
+
+	inOrder bool // a union takes the first branch that accepts a value, as for a default
+}
+
+// encodeDefault returns the encoding of a field's default.
+func (t *avroTypes) encodeDefault(field *avro.SchemaField, namespace string) (data []byte, fits bool) {
+	e := avroEncoding{avroTypes: t, steps: MaxBytes, inOrder: true}
+	fits = e.value(&field.Type, namespace, field.Default) == nil
+	return e.out, fits
 }
 
 func checkSurrogates(text []byte) error {
@@ -223,7 +232,9 @@ func (e *avroEncoding) union(branches []avro.SchemaNode, namespace string, value
 	for i := range branches {
 		nodes[i], order[i] = e.resolve(&branches[i], namespace), i
 	}
-	slices.SortStableFunc(order, func(a, b int) int { return branchRank(nodes[a], value) - branchRank(nodes[b], value) })
+	if !e.inOrder {
+		slices.SortStableFunc(order, func(a, b int) int { return branchRank(nodes[a], value) - branchRank(nodes[b], value) })
+	}
 	start := len(e.out)
 	try := func(i int, value any) *mismatchError {
 		e.out = binary.AppendVarint(e.out[:start], int64(i))

@@ -124,15 +124,24 @@ func (t *avroTypes) resolve(node *avro.SchemaNode, namespace string) *avro.Schem
 // toJSON converts an Avro value to JSON, and fails if the JSON exceeds limit bytes while values remain to be converted.
 // Unlike Avro's own JSON encoding, it omits most union tags, and prints decimals, UUIDs and durations in readable form.
 // It builds no tree of the value, so limit also bounds memory and time.
-func (t *avroTypes) toJSON(data []byte, limit int64, typed, written bool) (Decoded, error) {
-	c := avroConversion{avroTypes: t, rest: data, limit: limit, typed: typed, written: written}
-	if c.value(t.root, "", 0); c.err == nil && len(c.rest) > 0 {
+// With a plan, it returns the JSON of Frame.Typed.
+func (t *avroTypes) toJSON(frame Frame, plan *avroPlan) (Decoded, error) {
+	c := avroConversion{avroTypes: t, rest: frame.Payload, limit: frame.jsonLimit(), written: frame.Written}
+	if t.root.Type == "bytes" { // serializers write top-level bytes without a length
+		c.rest = appendSized(nil, c.rest)
+	}
+	if plan != nil {
+		c.typed(plan, 0)
+	} else {
+		c.value(t.root, "", 0)
+	}
+	if c.err == nil && len(c.rest) > 0 {
 		c.err = fmt.Errorf("%d unexpected trailing bytes", len(c.rest))
 	}
 	if c.err != nil {
 		return Decoded{}, c.err
 	}
-	return Decoded{Kind: Avro, JSON: c.json, Replaced: c.replaced}, nil
+	return Decoded{Kind: Avro, JSON: c.json, Replaced: c.replaced, Marked: plan != nil}, nil
 }
 
 // avroConversion holds the state of converting one value to JSON. The conversion stops at the first error.
@@ -140,7 +149,6 @@ type avroConversion struct {
 	*avroTypes
 	rest, json    []byte
 	limit, sorted int64
-	typed         bool // as in Frame
 	written       bool // as in Frame
 	replaced      bool
 	err           error
@@ -190,12 +198,6 @@ func (c *avroConversion) write(primitive string, value any) {
 }
 
 func (c *avroConversion) leaf(node *avro.SchemaNode, value any) {
-	if c.typed {
-		if typed := appendTypedAvro(c.json, node.LogicalType, value); typed != nil {
-			c.json = typed
-			return
-		}
-	}
 	if c.written {
 		if both := appendWrittenTime(c.json, node.LogicalType, value); both != nil {
 			c.json = both
@@ -205,13 +207,19 @@ func (c *avroConversion) leaf(node *avro.SchemaNode, value any) {
 	c.write(node.Type, value)
 }
 
+// withinLimits reports whether another value may be converted.
+func (c *avroConversion) withinLimits(depth int) bool {
+	if int64(len(c.json)) > c.limit {
+		c.fail(errTooLarge)
+	} else if depth > maxAvroDepth {
+		c.fail(errors.New("it is nested too deeply"))
+	}
+	return c.err == nil
+}
+
 func (c *avroConversion) value(node *avro.SchemaNode, namespace string, depth int) {
 	switch node = c.resolve(node, namespace); {
-	case c.err != nil:
-	case int64(len(c.json)) > c.limit:
-		c.fail(errTooLarge)
-	case depth > maxAvroDepth:
-		c.fail(errors.New("it is nested too deeply"))
+	case !c.withinLimits(depth):
 	case node.Type == "null":
 		c.json = append(c.json, "null"...)
 	case node.Type == "bytes":
@@ -233,7 +241,7 @@ func (c *avroConversion) value(node *avro.SchemaNode, namespace string, depth in
 		c.items(func() { c.value(node.Items, namespace, depth+1) })
 		c.json = append(c.json, ']')
 	case node.Type == "map" && node.Values != nil:
-		c.entries(node.Values, namespace, depth+1)
+		c.entries(func() { c.value(node.Values, namespace, depth+1) })
 	default:
 		if index, ok := c.choice(len(node.Branches)); ok {
 			c.branch(&node.Branches[index], namespace, depth+1)
@@ -243,7 +251,7 @@ func (c *avroConversion) value(node *avro.SchemaNode, namespace string, depth in
 
 func (c *avroConversion) branch(node *avro.SchemaNode, namespace string, depth int) {
 	tag, tagged := c.tags[node]
-	if tagged = tagged && !c.typed && !c.written; tagged {
+	if tagged = tagged && !c.written; tagged {
 		c.json = append(c.json, '{')
 		c.write("string", tag)
 		c.json = append(c.json, ':')
@@ -283,7 +291,7 @@ func (c *avroConversion) items(each func()) {
 }
 
 // entries writes a map in the order of its keys. If a key repeats, its last value is kept.
-func (c *avroConversion) entries(values *avro.SchemaNode, namespace string, depth int) {
+func (c *avroConversion) entries(value func()) {
 	type entry struct {
 		key      []byte
 		from, to int
@@ -295,7 +303,7 @@ func (c *avroConversion) entries(values *avro.SchemaNode, namespace string, dept
 		key, from := c.take(c.long()), len(c.json)
 		c.write("string", string(key))
 		c.json = append(c.json, ':')
-		c.value(values, namespace, depth)
+		value()
 		all = append(all, entry{key, from - start, len(c.json) - start})
 	})
 	if len(all) > 1 && c.err == nil {
@@ -320,22 +328,29 @@ func (c *avroConversion) bytes(node *avro.SchemaNode, data []byte) {
 	case logical == "decimal":
 		c.decimal(data, int64(node.Scale))
 	case logical == "big-decimal":
-		inner := avroConversion{rest: data}
-		unscaled := inner.take(inner.long())
-		if scale := inner.long(); inner.err != nil || len(inner.rest) > 0 {
-			c.fail(errAvroCutOff)
-		} else {
-			c.decimal(unscaled, scale)
-		}
+		c.decimal(c.splitBigDecimal(data))
 	case logical == "uuid" && len(data) == uuidBytes:
 		c.write("string", formatUUID(data))
 	case logical == "duration" && len(data) == durationBytes:
-		number := binary.LittleEndian.Uint32
-		c.json = fmt.Appendf(c.json, `{"months":%d,"days":%d,"milliseconds":%d}`, number(data), number(data[4:]),
-			number(data[8:]))
+		c.interval(data)
 	default:
 		c.write("bytes", data)
 	}
+}
+
+func (c *avroConversion) splitBigDecimal(data []byte) (unscaled []byte, scale int64) {
+	inner := avroConversion{rest: data}
+	unscaled = inner.take(inner.long())
+	if scale = inner.long(); inner.err != nil || len(inner.rest) > 0 {
+		c.fail(errAvroCutOff)
+	}
+	return unscaled, scale
+}
+
+func (c *avroConversion) interval(data []byte) {
+	number := binary.LittleEndian.Uint32
+	c.json = fmt.Appendf(c.json, `{"months":%d,"days":%d,"milliseconds":%d}`, number(data), number(data[4:]),
+		number(data[8:]))
 }
 
 // decimal appends unscaled / 10^scale as a JSON number. unscaled is a big-endian two's-complement integer.

@@ -63,10 +63,13 @@ func parseUUID(text string) ([]byte, bool) {
 type Frame struct {
 	ID      ID
 	Payload []byte // the data without the id; for Protobuf it may start with message indexes, which Message removes
-	// Typed makes Registry.Decode return JSON for computing, which cannot be encoded again: all integers are numbers,
-	// floats have a fraction or an exponent, dates and timestamps are text, unions have no tags, and unset fields are
-	// null.
+	// Typed makes Registry.Decode return JSON for computing, as a consumer with the newest schema of the subject reads
+	// the value. Fields that the newest schema lacks are kept. All integers are numbers, floats have a fraction or an
+	// exponent, dates and times are text, and unions have no tags. See Mark for the rest.
 	Typed bool
+	// Origin decides the subject for Typed. If MayRead is set and rejects that subject, its newest schema is not used.
+	Origin  Origin
+	MayRead func(subject string) bool
 	// Written makes Registry.Decode return the JSON that internal/term reads: unions have no tags, Protobuf fields that
 	// are not in the message are left out, and an Avro date or timestamp is a list of its number and its time.
 	Written bool

@@ -23,7 +23,36 @@ const (
 	maxAnys = 8
 )
 
-func protobufDecoder(file *protoschema.Schema) decoder {
+// protobufParser parses the messages of one frame within its limits.
+type protobufParser struct {
+	read    proto.UnmarshalOptions
+	meter   protobufMeter
+	metered bool
+	left    int64 // of the frame's jsonLimit
+}
+
+func (p *protobufParser) parse(kind protoreflect.MessageDescriptor, data []byte) (protoreflect.Message, error) {
+	if p.metered && !p.meter.fits(kind, data, 0) {
+		return nil, errTooLarge
+	}
+	message := dynamicpb.NewMessage(kind)
+	if err := p.read.Unmarshal(data, message); err != nil {
+		return nil, err
+	}
+	err := protorange.Options{Resolver: p.meter.types}.Range(message, func(at protopath.Values) error {
+		if p.left -= namesIn(at); p.left < 0 || p.metered && !p.meter.fitsContent(at.Index(-1).Value) {
+			return errTooLarge
+		}
+		return check(at)
+	}, nil)
+	if err != nil {
+		return nil, err
+	}
+	return message, nil
+}
+
+// protobufDecoder returns the decoder of a file. With a view, it is the one for Frame.Typed.
+func protobufDecoder(file *protoschema.Schema, view *protobufView) decoder {
 	types := file.Types()
 	read := proto.UnmarshalOptions{Resolver: types, RecursionLimit: maxNesting}
 	write := protojson.MarshalOptions{Resolver: types, UseProtoNames: true, EmitDefaultValues: true}
@@ -32,32 +61,19 @@ func protobufDecoder(file *protoschema.Schema) decoder {
 		if err != nil {
 			return Decoded{}, err
 		}
-		meter, metered := protobufMeter{frame.memory, types}, frame.memory > 0
-		if metered && !meter.fits(named, data, 0) {
-			return Decoded{}, errTooLarge
-		}
-		message := dynamicpb.NewMessage(named)
-		if err := read.Unmarshal(data, message); err != nil {
-			return Decoded{}, err
-		}
-		left := frame.jsonLimit()
-		err = protorange.Options{Resolver: types}.Range(message, func(at protopath.Values) error {
-			if left -= namesIn(at); left < 0 || metered && !meter.fitsContent(at.Index(-1).Value) {
-				return errTooLarge
-			}
-			return check(at)
-		}, nil)
+		parser := protobufParser{read, protobufMeter{frame.memory, types}, frame.memory > 0, frame.jsonLimit()}
+		message, err := parser.parse(named, data)
 		if err != nil {
 			return Decoded{}, err
 		}
-		if frame.Typed {
-			typed := typedProtobuf{wellKnown: write, limit: frame.jsonLimit()}
-			typed.message(message)
-			return Decoded{Kind: Protobuf, JSON: typed.json, Message: string(named.FullName())}, typed.err
+		if view != nil {
+			typed := typedProtobuf{protobufView: view, parser: &parser, wellKnown: write, limit: frame.jsonLimit()}
+			typed.message(message, view.readerOf(named))
+			return Decoded{Kind: Protobuf, JSON: typed.json, Message: string(named.FullName()), Marked: true}, typed.err
 		}
 		write := write
 		write.EmitDefaultValues = !frame.Written
-		loose, err := write.Marshal(message)
+		loose, err := write.Marshal(message.Interface())
 		if err != nil {
 			return Decoded{}, err
 		}

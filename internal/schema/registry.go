@@ -47,6 +47,11 @@ type Decoded struct {
 	Message string // the full name of a Protobuf message
 	// Replaced is true if invalid UTF-8 in a string was replaced with U+FFFD in JSON.
 	Replaced bool
+	// Marked is true if JSON may have a Mark.
+	Marked bool
+	// Unresolved says why Frame.Typed had only the writer's schema, although there may be a newer one. A field that the
+	// value lacks may then have another name or a default. All names of fields are marked, unlike the keys of maps.
+	Unresolved error
 }
 
 // Registry decodes values with the schemas of a schema registry. It is safe for concurrent use.
@@ -57,14 +62,22 @@ type Registry struct {
 	charged    int64         // the cache's peak size in bytes, as charged to the Budget; guarded by r.turn
 
 	mu           sync.Mutex // guards the fields below; no other lock is taken while it is held
-	known        map[ID]knownSchema
-	missed       map[ID]error // failed lookups, cached until restEnds
-	away         error        // if not nil, the reason why schema lookups are paused until restEnds
+	known        map[schemaKey]knownSchema
+	missed       map[schemaKey]error // failed lookups, cached until restEnds
+	away         error               // if not nil, the reason why schema lookups are paused until restEnds
 	restEnds     time.Time
 	subjects     map[ID]knownSubjects
 	subjectBytes int
 	topic        string
 	ofTopic      *Registry
+}
+
+// schemaKey identifies a way to decode the values of a writer's schema.
+type schemaKey struct {
+	ID
+	Origin      // only if typed
+	typed  bool // as in Frame
+	hidden bool // the reader may not see the newest schema
 }
 
 // knownSchema is a cached schema. Once expired, it is used only while the registry is unavailable or lookups are
@@ -73,11 +86,19 @@ type knownSchema struct {
 	decode  decoder
 	size    int64 // estimated memory
 	expires time.Time
+
+	// The fields below are set for Frame.Typed.
+
+	subject    string // of the newest schema, unless that is the writer's
+	unresolved error  // as in Decoded
+	asWritten  func(path []string) bool
 }
 
 // New returns a Registry that reads schemas from source and caches them.
 func New(source Source) *Registry {
-	return &Registry{source: source, turn: make(chan struct{}, 1), known: map[ID]knownSchema{}, missed: map[ID]error{}}
+	return &Registry{
+		source: source, turn: make(chan struct{}, 1), known: map[schemaKey]knownSchema{}, missed: map[schemaKey]error{},
+	}
 }
 
 // NewReversible is like New, but the decoded JSON can be encoded again without ambiguity: if records in an Avro union
@@ -114,48 +135,53 @@ func (r *Registry) Decode(ctx context.Context, frame Frame) (Decoded, error) {
 	if len(frame.Payload) >= MaxBytes {
 		return Decoded{}, fmt.Errorf("it has %d MiB or more, too large to decode", MaxBytes>>20)
 	}
-	id := frame.ID
-	found, err := r.decoder(ctx, id)
+	id, key := frame.ID, schemaKey{ID: frame.ID, Origin: frame.Origin, typed: frame.Typed}
+	found, err := r.schema(ctx, key)
+	if found.subject != "" && frame.MayRead != nil && !frame.MayRead(found.subject) {
+		key.hidden = true
+		found, err = r.schema(ctx, key)
+	}
 	if err != nil {
 		return Decoded{}, fmt.Errorf("schema %s: %w", id, err)
 	}
-	decoded, err := found.charged(ctx, frame)
+	decoded, err := found.decode.charged(ctx, frame)
 	if errors.Is(err, ErrBusy) {
 		return Decoded{}, err
 	}
 	if err != nil {
 		return Decoded{}, fmt.Errorf("it does not match schema %s: %w", id, err)
 	}
+	decoded.Unresolved = found.unresolved
 	return decoded, nil
 }
 
-func (r *Registry) decoder(ctx context.Context, id ID) (decoder, error) {
-	if found, err := r.recall(id); found != nil || err != nil {
+func (r *Registry) schema(ctx context.Context, key schemaKey) (knownSchema, error) {
+	if found, err := r.recall(key); found.decode != nil || err != nil {
 		return found, err
 	}
 	select {
 	case r.turn <- struct{}{}:
 		defer func() { <-r.turn }()
 	case <-ctx.Done():
-		return nil, ctx.Err()
+		return knownSchema{}, ctx.Err()
 	}
-	if found, err := r.recall(id); found != nil || err != nil {
+	if found, err := r.recall(key); found.decode != nil || err != nil {
 		return found, err
 	}
-	found, err := r.lookUp(ctx, id)
+	found, err := r.lookUp(ctx, key)
 	if ctx.Err() != nil || errors.Is(err, ErrBusy) {
-		return nil, cmp.Or(ctx.Err(), err) // not a failure of the registry, so do not cache it
+		return knownSchema{}, cmp.Or(ctx.Err(), err) // not a failure of the registry, so do not cache it
 	}
-	if decode := r.remember(id, found, err); decode != nil {
-		return decode, nil
+	if found = r.remember(key, found, err); found.decode != nil {
+		return found, nil
 	}
-	return nil, err
+	return found, err
 }
 
 // makeRoom evicts random schemas until a new one of the given size fits into the cache, and charges the cache's growth
 // to the Budget. A schema counts as at most 1 MiB less than the whole cache, so that a huge value schema does not evict
 // a small key schema. Without a Budget, it does nothing.
-func (r *Registry) makeRoom(ctx context.Context, id ID, size int64) error {
+func (r *Registry) makeRoom(ctx context.Context, key schemaKey, size int64) error {
 	const largest = maxCacheBytes - 1<<20
 	budget := budgetOf(ctx)
 	if budget == nil {
@@ -165,7 +191,7 @@ func (r *Registry) makeRoom(ctx context.Context, id ID, size int64) error {
 	total := min(size, largest)
 	for other, known := range r.known {
 		switch with := total + min(known.size, largest); {
-		case other == id:
+		case other == key:
 		case with > maxCacheBytes:
 			delete(r.known, other)
 		default:
@@ -182,52 +208,53 @@ func (r *Registry) makeRoom(ctx context.Context, id ID, size int64) error {
 	return nil
 }
 
-// recall returns the cached result for an id, or nil and nil if a lookup is needed.
-func (r *Registry) recall(id ID) (decoder, error) {
+// recall returns the cached result for a key, or no decoder and no error if a lookup is needed.
+func (r *Registry) recall(key schemaKey) (knownSchema, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	known, now := r.known[id], time.Now()
+	known, now := r.known[key], time.Now()
 	switch {
 	case now.Before(known.expires):
-		return known.decode, nil
+		return known, nil
 	case now.After(r.restEnds):
-		return nil, nil
-	case known.decode != nil && (r.away != nil || r.missed[id] != nil):
-		return known.decode, nil
+		return knownSchema{}, nil
+	case known.decode != nil && (r.away != nil || r.missed[key] != nil):
+		return known, nil
 	}
-	if err := r.missed[id]; err != nil {
-		return nil, err
+	if err := r.missed[key]; err != nil {
+		return knownSchema{}, err
 	}
-	return nil, r.away
+	return knownSchema{}, r.away
 }
 
 // remember caches the result of a schema lookup, and pauses lookups after an outage or maxMisses failures. It returns
-// the new decoder, the expired one if the registry is unavailable, or nil.
-func (r *Registry) remember(id ID, found knownSchema, err error) decoder {
+// the new schema, the expired one if the registry is unavailable, or one without a decoder.
+func (r *Registry) remember(key schemaKey, found knownSchema, err error) knownSchema {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if err == nil {
 		if len(r.known) == maxSchemas {
 			clear(r.known)
 		}
-		r.known[id] = knownSchema{found.decode, found.size, time.Now().Add(cacheTTL)}
-		return found.decode
+		found.expires = time.Now().Add(cacheTTL)
+		r.known[key] = found
+		return found
 	}
 	if !errors.Is(err, ErrUnavailable) {
-		delete(r.known, id)
+		delete(r.known, key)
 	}
 	if now := time.Now(); now.After(r.restEnds) {
 		clear(r.missed)
 		r.away, r.restEnds = nil, now.Add(cacheTTL)
 	}
-	r.missed[id] = err
+	r.missed[key] = err
 	switch {
 	case isOutage(err):
 		r.away = err
 	case len(r.missed) == maxMisses:
 		r.away = errors.New("registry lookups are paused after too many unknown schema ids")
 	}
-	return r.known[id].decode
+	return r.known[key]
 }
 
 // isOutage reports whether err affects the whole registry, so that looking up any other id would fail too.

@@ -24,7 +24,7 @@ func (k knownSubjects) size() (bytes int) {
 // Subjects returns the subjects under which a schema is registered. For a schema that is unknown, forbidden or cannot
 // be parsed, it returns no subjects and no error. Its errors reveal nothing about the schema.
 func (r *Registry) Subjects(ctx context.Context, id ID) ([]string, error) {
-	if _, err := r.decoder(ctx, id); err != nil { // call r.decoder first, because it limits the lookups of unknown ids
+	if _, err := r.schema(ctx, schemaKey{ID: id}); err != nil { // first, because it limits the lookups of unknown ids
 		if isOutage(err) || errors.Is(err, ErrAmbiguous) || errors.Is(err, ErrBusy) {
 			return nil, err
 		}

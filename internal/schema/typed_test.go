@@ -39,8 +39,7 @@ func TestTypedJSONKeepsTheTypesOfTheSchema(t *testing.T) {
 			t.Fatal(err)
 		}
 		frame, _ := Unframe(data, nil)
-		frame.Typed = true
-		if decoded, err := binaryDecoder(parsed, true)(frame); err != nil || string(decoded.JSON) != c.want {
+		if decoded, err := typedSchema(parsed, parsed, nil).decode(frame); err != nil || string(WithoutMarks(decoded.JSON)) != c.want {
 			t.Errorf("got %s, %v\nwant %s", decoded.JSON, err, c.want)
 		}
 	}

@@ -25,6 +25,7 @@ type compiler struct {
 	variables  []*variable // of the enclosing macros, the outermost first
 	reach      int         // the outermost thing that the current term reads: 0 for the record, n for the nth variable
 	nodes      int64       // compiled so far, without the parts of constants
+	tested     []ast.Expr  // the arguments of has()
 	err        error
 }
 
@@ -176,12 +177,15 @@ func (c *compiler) path(expr ast.Expr, steps []step) code {
 	if err != nil {
 		return c.reject(expr, "%v", err)
 	}
+	if slices.Contains(c.tested, expr) {
+		read = read.ifSet(c.Evaluator)
+	}
 	return c.watch(text, read)
 }
 
 // item compiles a field or an item of something other than the record, or one with a computed name.
 func (c *compiler) item(expr ast.Expr, from, key term) code {
-	use, at := &usage{}, c.placeOf(expr)
+	use, at, tested := &usage{}, c.placeOf(expr), slices.Contains(c.tested, expr)
 	if key.constant != nil && from.constant == nil {
 		use.text = at()
 		c.usages = append(c.usages, use)
@@ -190,6 +194,10 @@ func (c *compiler) item(expr ast.Expr, from, key term) code {
 		from, key := from.eval(), key.eval()
 		if result := undefined(from, key); result != nil {
 			return result
+		}
+		if field, _ := markedIn(from, key); tested && field.unset {
+			use.seen = true
+			return types.NullValue
 		}
 		return c.index(at, use, from, key)
 	}
@@ -274,6 +282,7 @@ func (c *compiler) call(expr ast.Expr) code {
 		if len(args) != 1 {
 			return c.reject(expr, "use has(FIELD)")
 		}
+		c.tested = append(c.tested, args[0])
 		return nullTest(c.term(args[0]), false)
 	case operators.Equals, operators.NotEquals:
 		for i, arg := range args {

@@ -120,7 +120,7 @@ func (e *Evaluator) index(at place, use *usage, from, key ref.Val) ref.Val {
 	}
 	found := e.lookUp(all, key)
 	if found == nil {
-		return types.NullValue
+		return e.absent(from)
 	}
 	use.seen = true
 	return found
@@ -151,6 +151,9 @@ func (e *Evaluator) in(value ref.Val, all container) ref.Val {
 	if isNull(value) && sizeOf(all) > 0 {
 		return value
 	}
+	if _, found := markedIn(all, value); found {
+		return types.True
+	}
 	var result ref.Val = types.False
 	var fits, misfits bool
 	for item := range e.each(all, 1) {
@@ -178,10 +181,13 @@ func (e *Evaluator) hashed(all container) func(ref.Val, container) ref.Val {
 	keys := map[any]bool{}
 	for item := range e.each(all, buildSteps) {
 		key := e.keyOf(e.asTime(item), true)
-		if key == nil || !e.spend(0, valueBytes) {
+		if key == nil || item.Type() == types.DurationType || !e.spend(0, valueBytes) { // a duration has many spellings
 			return e.in
 		}
 		keys[key] = true
+		if duration, isDuration := e.asTypeOf(item, types.Duration{}).(types.Duration); isDuration {
+			keys[duration] = true
+		}
 	}
 	// The result for a value that is not among the items depends only on its type, and on whether it is a time.
 	type miss struct {
@@ -192,6 +198,10 @@ func (e *Evaluator) hashed(all container) func(ref.Val, container) ref.Val {
 	return func(value ref.Val, all container) ref.Val {
 		compared := e.asTime(value)
 		key := e.keyOf(compared, true)
+		if data, isBytes := value.(types.Bytes); isBytes {
+			all := e.spellings(data)
+			key = all[max(slices.IndexFunc(all[:], func(text ref.Val) bool { return keys[text] }), 0)]
+		}
 		switch {
 		case key == nil, isNull(value):
 			return e.in(value, all)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/firnlog/firn/internal/jsonscan"
 	"github.com/firnlog/firn/internal/records"
+	"github.com/firnlog/firn/internal/schema"
 )
 
 // field is a path of --fields.
@@ -93,20 +94,24 @@ func (e *Evaluator) fieldOf(p path) Field {
 	}
 	// JSON is copied, so that numbers keep their digits. A key without a schema is text.
 	if n := p.node; n != nil && e.find(n) != nil && (n != &e.key.node || e.key.framed) {
-		switch n.raw[0] {
+		raw := n.raw
+		if n.root.marked {
+			raw = schema.WithoutMarks(raw)
+		}
+		switch raw[0] {
 		case 'n':
 			return Field{Kind: Null}
 		case '"':
-			e.spend(0, int64(len(n.raw)))
-			return Field{Text, jsonscan.Unquote(n.raw)}
+			e.spend(0, int64(len(raw)))
+			return Field{Text, jsonscan.Unquote(raw)}
 		case '{', '[':
 			var compact bytes.Buffer
-			if e.spend(0, int64(len(n.raw))) {
-				_ = json.Compact(&compact, n.raw) // it is valid
+			if e.spend(0, int64(len(raw))) {
+				_ = json.Compact(&compact, raw) // it is valid
 			}
 			return Field{JSON, compact.Bytes()}
 		}
-		return Field{JSON, n.raw}
+		return Field{JSON, raw}
 	}
 	return plainField(p.value())
 }

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 
 	"cel.dev/cel-go/common/types"
@@ -40,7 +39,9 @@ type node struct {
 
 	raw     []byte  // nil if absent; valid once the parent is scanned
 	parsed  ref.Val // raw as a value, or nil
+	unset   bool    // raw is the default of a Protobuf field
 	scanned int64   // the number of the record for which the children were set
+	record  bool    // the scan has found a marked name, so this is a record or message, not a map
 }
 
 // document is the key or the value of the current record.
@@ -50,6 +51,8 @@ type document struct {
 	loaded       int64  // the number of the record that the fields below and raw belong to
 	stored       []byte // nil if null
 	framed       bool
+	marked       bool  // as in schema.Decoded
+	unresolved   error // if not nil, why a field that it lacks may have a value after all
 	err          error // why it has no fields
 	notJSON      error
 }
@@ -151,12 +154,38 @@ func (e *Evaluator) valueAt(n *node) ref.Val {
 		}
 	case d.err != nil:
 		return e.fail(d.err)
+	case raw == nil && d.unresolved != nil && n.isAbsentField():
+		return e.fail(d.unresolved)
 	case raw == nil || raw[0] == 'n':
 		return e.missing
 	case n.parsed == nil:
-		n.parsed = e.parseJSON(raw)
+		n.parsed = (&jsonParser{Evaluator: e, of: d, raw: raw}).value()
 	}
 	return n.parsed
+}
+
+// isAbsentField reports whether a place is absent because a record lacks a field, rather than a map a key.
+func (n *node) isAbsentField() bool {
+	for n.raw == nil && n.parent != nil {
+		n = n.parent
+	}
+	return n.record
+}
+
+// ifSet returns the path as has() tests it: by CEL's rules, a Protobuf field with its default is missing.
+func (p path) ifSet(e *Evaluator) path {
+	if p.node == nil {
+		return p
+	}
+	return path{node: p.node, value: func() ref.Val {
+		switch raw := e.find(p.node); {
+		case raw != nil && p.node.unset:
+			return e.missing
+		case raw != nil && (raw[0] == '[' || raw[0] == '{'):
+			return types.True // its content does not matter
+		}
+		return p.value()
+	}}
 }
 
 // find returns the JSON at a place of the current record, or nil.
@@ -171,18 +200,23 @@ func (e *Evaluator) find(n *node) []byte {
 
 // scan finds all children of a node in one pass, and reports whether the node is valid JSON.
 func (e *Evaluator) scan(n *node) (valid bool) {
-	n.scanned = e.number
+	n.scanned, n.record = e.number, false
 	for _, child := range n.children {
-		child.raw, child.parsed = nil, nil
+		child.raw, child.parsed, child.unset = nil, nil, false
 	}
 	e.spend(int64(len(n.raw))/bytesPerStep, 0)
 	switch jsonscan.ByteAt(n.raw, 0) {
 	case '{':
 		return len(n.raw) == jsonscan.Members(n.raw, func(quoted, value []byte) {
-			name := jsonscan.Unquote(quoted)
-			for _, child := range n.children {
-				if !child.inList && child.name == string(name) {
-					child.raw = value
+			mark, name, former := n.root.cutName(quoted)
+			for n.record = n.record || mark != 0; ; name, former, _ = bytes.Cut(former, []byte{schema.FormerName}) {
+				for _, child := range n.children {
+					if !child.inList && child.name == string(name) {
+						child.raw, child.unset = value, mark == schema.MarkUnset
+					}
+				}
+				if len(former) == 0 {
+					return
 				}
 			}
 		})
@@ -203,13 +237,26 @@ func (e *Evaluator) scan(n *node) (valid bool) {
 // undecodableError is the reason why a key or value has no fields.
 type undecodableError struct{ error }
 
+var errLongDuration = errors.New("a duration exceeds 292 years")
+
+// unresolvedError is the reason why a record cannot be read as the newest schema would.
+type unresolvedError struct {
+	part  string
+	cause error
+}
+
+func (e unresolvedError) Error() string {
+	return fmt.Sprintf("the %s lacks a field that may have a default or another name, but the subject's newest schema "+
+		"cannot be read: %v", e.part, e.cause)
+}
+
 // load decodes the key or value of the current record, once.
 func (e *Evaluator) load(d *document) {
 	if d.loaded == e.number {
 		return
 	}
 	d.loaded, d.stored, d.raw, d.parsed, d.err = e.number, e.record.Value, nil, nil, nil
-	if d == &e.key {
+	if d.marked, d.unresolved = false, nil; d == &e.key {
 		d.stored = e.record.Key
 	}
 	frame, framed := schema.Unframe(d.stored, schema.Header(e.record, d.header))
@@ -218,7 +265,7 @@ func (e *Evaluator) load(d *document) {
 	}
 	text := d.stored
 	if d.framed = framed || d == &e.key && e.options.NumericKeys; framed {
-		text, d.err = e.decode(d.name, frame)
+		text, d.err = e.decode(d, frame)
 	}
 	if d.raw = bytes.TrimSpace(text); e.scan(&d.node) || d.stored == nil {
 		return
@@ -229,14 +276,18 @@ func (e *Evaluator) load(d *document) {
 	e.scan(&d.node) // forgets the children that came before the error
 }
 
-func (e *Evaluator) decode(name string, frame schema.Frame) ([]byte, error) {
-	frame.Typed = true
+func (e *Evaluator) decode(d *document, frame schema.Frame) ([]byte, error) {
+	name, origin := d.name, schema.Origin{Topic: e.topic(), Key: d == &e.key}
+	frame.Typed, frame.Origin = true, origin
 	decoded, err := e.options.Decode(e.record.Topic, frame)
 	if other, found := frame.Instead(err); found {
-		other.Typed = true
+		other.Typed, other.Origin = true, origin
 		decoded, err = e.options.Decode(e.record.Topic, other)
 	}
 	if err == nil {
+		if d.marked = decoded.Marked; decoded.Unresolved != nil {
+			d.unresolved = undecodableError{unresolvedError{name, decoded.Unresolved}}
+		}
 		e.spend(0, int64(len(decoded.JSON)))
 		return decoded.JSON, nil
 	}
@@ -248,47 +299,21 @@ func (e *Evaluator) decode(name string, frame schema.Frame) ([]byte, error) {
 	return nil, undecodableError{errors.New(reason)}
 }
 
-// parseJSON converts valid JSON. Integers stay exact if they fit into 64 bits.
-func (e *Evaluator) parseJSON(raw []byte) ref.Val {
-	if !e.spend(1+int64(len(raw))/bytesPerStep, valueBytes) {
-		return e.missing
+// cutMark is schema.CutMark, if the document has marks.
+func (d *document) cutMark(value []byte) (mark schema.Mark, content []byte) {
+	if !d.marked {
+		return 0, nil
 	}
-	switch raw[0] {
-	case '"':
-		return e.text(jsonscan.Unquote(raw))
-	case 't', 'f':
-		return types.Bool(raw[0] == 't')
-	case 'n':
-		return types.NullValue
-	case '[':
-		var items []ref.Val
-		eachItem(raw, func(item []byte) {
-			if e.fatal == nil {
-				items = append(items, e.parseJSON(item))
-			}
-		})
-		return types.NewRefValList(types.DefaultTypeAdapter, items)
-	case '{':
-		const mapBytes = 400 // the smallest Go map, and its wrapper
-		e.spend(0, mapBytes)
-		fields := map[ref.Val]ref.Val{}
-		jsonscan.Members(raw, func(name, value []byte) {
-			if e.spend(1, valueBytes) {
-				fields[e.text(jsonscan.Unquote(name))] = e.parseJSON(value)
-			}
-		})
-		return types.NewRefValMap(types.DefaultTypeAdapter, fields)
+	return schema.CutMark(value)
+}
+
+// cutName splits the quoted name of a member. former is a list with the separator schema.FormerName.
+func (d *document) cutName(quoted []byte) (mark schema.Mark, name, former []byte) {
+	if mark, name = d.cutMark(quoted); mark == 0 {
+		return 0, jsonscan.Unquote(quoted), nil
 	}
-	if !bytes.ContainsAny(raw, ".eE") {
-		if n, err := strconv.ParseInt(string(raw), 10, 64); err == nil {
-			return types.Int(n)
-		}
-		if n, err := strconv.ParseUint(string(raw), 10, 64); err == nil {
-			return types.Uint(n)
-		}
-	}
-	n, _ := strconv.ParseFloat(string(raw), 64) // beyond the range of a double, it is infinite
-	return types.Double(n)
+	name, former, _ = bytes.Cut(name, []byte{schema.FormerName})
+	return mark, name, former
 }
 
 func (e *Evaluator) text(data []byte) ref.Val {

@@ -46,7 +46,8 @@ func (e *Evaluator) probe(use *usage, n *node) {
 	var names []string
 	jsonscan.Members(n.parent.raw, func(quoted, _ []byte) {
 		if len(names) < maxNames && len(quoted) < maxNameBytes {
-			names = append(names, string(jsonscan.Unquote(quoted)))
+			_, name, _ := n.root.cutName(quoted)
+			names = append(names, string(name))
 		}
 	})
 	for _, name := range names {

@@ -27,7 +27,7 @@ func (e *Evaluator) forComparison(a, b ref.Val) (_, _ ref.Val) {
 			return first, second
 		}
 	}
-	return e.asTimes(a, b)
+	return e.asTimes(e.asTypeOf(a, b), e.asTypeOf(b, a))
 }
 
 func startsLikeDate(value ref.Val) bool {

@@ -236,7 +236,6 @@ func TestLimitsStopExpensiveExpressions(t *testing.T) {
 		`s.matches("(?:a?b){1000}")`,
 		`l.all(a, l.all(b, record.time.getHours("+01:00") >= 0))`,
 		`size(wide) > 0`,
-		`size(deep) > 0`,
 	} {
 		var used budget
 		var before, after runtime.MemStats

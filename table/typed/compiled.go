@@ -22,7 +22,7 @@ const wholeValue = "value"
 // compiled is a registry schema prepared for decoding. It is safe for concurrent use.
 type compiled struct {
 	identity string // the schema's text and references
-	record   string // the record name used in subject names; see recordName
+	record   string // the record name used in subject names
 	only     *root  // the schema's single root type; nil for Protobuf
 	protobuf *protoschema.Schema
 
@@ -47,7 +47,7 @@ func compile(ctx context.Context, source schema.Source, stored schema.Stored) (*
 	if err != nil {
 		return nil, err
 	}
-	c := &compiled{identity: fmt.Sprint(stored.Text, stored.References), record: recordName(parsed.Kind(), stored.Text)}
+	c := &compiled{identity: fmt.Sprint(stored.Text, stored.References), record: schema.RecordName(stored)}
 	switch parsed.Kind() {
 	case format.Protobuf:
 		c.protobuf, c.messages, c.roots = parsed.Protobuf(), protoCompiler{}, map[protoreflect.FullName]*root{}

@@ -42,8 +42,8 @@ func (c *checker) compare(step string, reader, writer *node) {
 		for _, branch := range writer.branches {
 			c.compare("", reader, branch)
 		}
-	case !slices.Contains(readersOf(writer.kind), reader.kind):
-		accepted := append([]string{writer.String()}, readersOf(writer.kind)[1:]...)
+	case !slices.Contains(ReadersOf(writer.kind), reader.kind):
+		accepted := append([]string{writer.String()}, ReadersOf(writer.kind)[1:]...)
 		c.add("", "%s has %s, which cannot read the %s of %s; use %s (TYPE_MISMATCH)", c.Reader, reader, writer, c.Writer,
 			c.OfNew(strings.Join(accepted, ", ")+" or a union with it", reader.String()))
 	case shortName(reader) != shortName(writer) && !slices.Contains(reader.aliases, writer.name):
@@ -68,9 +68,9 @@ func shortName(n *node) string {
 	return name
 }
 
-// readersOf returns the Avro types that can read a value of type kind: kind itself, followed by the types that it can
+// ReadersOf returns the Avro types that can read a value of type kind: kind itself, followed by the types that it can
 // be promoted to.
-func readersOf(kind string) []string {
+func ReadersOf(kind string) []string {
 	numbers := []string{"int", "long", "float", "double"}
 	switch kind {
 	case "int", "long", "float":
@@ -102,7 +102,7 @@ func (c *checker) compareUnion(reader, writer *node) {
 	}
 	for _, n := range written {
 		keys := []key{{n.kind, "name", n.name}, {n.kind, "alias", n.name}}
-		for _, kind := range readersOf(n.kind) {
+		for _, kind := range ReadersOf(n.kind) {
 			keys = append(keys, key{kind, "short", shortName(n)})
 		}
 		if i := slices.IndexFunc(keys, func(k key) bool { return branches[k] != nil }); i >= 0 {

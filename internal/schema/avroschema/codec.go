@@ -21,6 +21,9 @@ const (
 	maxPrecision    = 1 << 16 // the Avro library's limit for the digits of a decimal
 	uuidBytes       = 16
 	durationBytes   = 12
+
+	// hiddenAliases is the attribute in which aliases pass the Avro library unchecked.
+	hiddenAliases = "firn.aliases"
 )
 
 // Codec returns the Avro library's form of the schema, for encoding and decoding values. It omits invalid defaults and
@@ -28,14 +31,48 @@ const (
 func (s *Schema) Codec() *avro.Schema { return s.codec }
 
 func (s *Schema) newCodec() (*avro.Schema, error) {
-	anyName := avro.WithLaxNames(func(string) error { return nil })
-	p := printer{named: s.named, define: always, valid: &compat.Budget{Steps: maxDefaultSteps}}
-	if codec, err := avro.Parse(p.print(s.root), anyName); err == nil {
+	if codec, err := s.libraryForm(printer{}); err == nil {
 		return codec, nil
 	}
 	// Retry without aliases and other optional attributes, about which the library is stricter than registries.
-	p.bare = true
-	return avro.Parse(p.print(s.root), anyName)
+	s.bare = true
+	return s.libraryForm(printer{bare: true})
+}
+
+func (s *Schema) libraryForm(p printer) (*avro.Schema, error) {
+	p.named, p.define, p.valid = s.named, always, &compat.Budget{Steps: maxDefaultSteps}
+	return avro.Parse(p.print(s.root), avro.WithLaxNames(func(string) error { return nil }))
+}
+
+// Tree returns the root of Codec, but with the defaults and aliases even if an alias is also the name of another field
+// or type. whole is false if they had to be omitted for another reason.
+func (s *Schema) Tree() (root *avro.SchemaNode, whole bool) {
+	if !s.bare {
+		return s.codec.Root(), true
+	}
+	codec, err := s.libraryForm(printer{aliasKey: hiddenAliases})
+	if err != nil {
+		return s.codec.Root(), false
+	}
+	root = codec.Root()
+	restoreAliases(root)
+	return root, true
+}
+
+func restoreAliases(node *avro.SchemaNode) {
+	if node == nil {
+		return
+	}
+	node.Aliases, _ = jsontree.Strings(node.Props[hiddenAliases])
+	restoreAliases(node.Items)
+	restoreAliases(node.Values)
+	for i := range node.Branches {
+		restoreAliases(&node.Branches[i])
+	}
+	for i := range node.Fields {
+		node.Fields[i].Aliases, _ = jsontree.Strings(node.Fields[i].Props[hiddenAliases])
+		restoreAliases(&node.Fields[i].Type)
+	}
 }
 
 func (n *node) hasDefaultSymbol() bool { return slices.Contains(n.symbols, n.source.String("default")) }

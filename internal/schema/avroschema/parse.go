@@ -24,6 +24,7 @@ type Schema struct {
 	root  *node
 	named map[string]*node
 	codec *avro.Schema
+	bare  bool // codec lacks the defaults and aliases
 }
 
 // node is one type in a parsed Avro schema.

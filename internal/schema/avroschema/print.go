@@ -1,6 +1,7 @@
 package avroschema
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/firnlog/firn/internal/schema/compat"
@@ -16,6 +17,8 @@ type printer struct {
 	bare    bool           // omit the attributes that do not affect decoding, such as docs, aliases and defaults
 	valid   *compat.Budget // if not nil, invalid defaults and logical types are omitted; this budget limits the validation
 	defined map[string]bool
+
+	aliasKey string // if not empty, the attribute to print instead of "aliases"
 }
 
 // Print returns the schema as JSON text. Types defined in referenced schemas appear by name only. If normalize is true,
@@ -180,6 +183,6 @@ func (p *printer) aliases(out *jsontree.Object, aliases []string) {
 		list = append(list, alias)
 	}
 	if len(list) > 0 && !p.bare {
-		out.Set("aliases", list)
+		out.Set(cmp.Or(p.aliasKey, "aliases"), list)
 	}
 }

@@ -176,6 +176,9 @@ func (s *Schema) Avro() *avro.Schema {
 	return s.avro.Codec()
 }
 
+// AvroTree is avroschema.Schema.Tree. The schema must be Avro.
+func (s *Schema) AvroTree() (root *avro.SchemaNode, whole bool) { return s.avro.Tree() }
+
 // Protobuf returns the descriptors of a Protobuf schema, and nil for another kind.
 func (s *Schema) Protobuf() *protoschema.Schema { return s.protobuf }
 
