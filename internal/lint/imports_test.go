@@ -189,6 +189,7 @@ var imports = []importRow{
 	{packages: "table/connect", may: "table/columns", never: "github.com/parquet-go net os"},
 	{packages: "table/typed", may: "table/columns table/connect", testsMay: "table/parquetfile table/rowfile table/typed/typedtest", never: "github.com/parquet-go net os"},
 	{packages: "table/exclude", may: "table/columns table/connect table/typed", never: "github.com/parquet-go net os"},
+	{packages: "table/source", may: "broker/record tiering/bulk tiering/segment", never: pebbleAndRaft + " " + buckets + " net os"},
 	{packages: "table/spill", never: "github.com/parquet-go net os"},
 	{
 		packages: "table/rewrite", never: pebbleAndRaft + " " + buckets + " net os",
@@ -315,21 +316,21 @@ var imports = []importRow{
 	{packages: "cmd/firn/produce", may: "cmd/firn/cli"},
 	{
 		packages: "cmd/firn/reader",
-		may: "cmd/firn/cli cmd/firn/httpapi admin/view broker/record/selector metastore/command table/source " +
+		may: "cmd/firn/cli cmd/firn/httpapi admin/view broker/record/... metastore/command table/source " +
 			"tiering/checkpoint tiering/bulk tiering/objectstore tiering/objectstore/open",
 		never: pebbleAndRaft + " " + buckets,
 	},
 	{
 		packages: "cmd/firn/consume",
-		may:      "cmd/firn/cli cmd/firn/reader admin/view broker/record/selector metastore/command tiering/checkpoint tiering/bulk tiering/objectstore tiering/objectstore/open",
-		testsMay: ".", // they read what a node has uploaded
+		may:      "cmd/firn/cli cmd/firn/reader admin/view broker/record/selector tiering/bulk tiering/objectstore tiering/objectstore/open",
+		testsMay: ". metastore/command", // they read what a node has uploaded
 		never:    pebbleAndRaft + " " + buckets,
 	},
 	{
 		packages: "cmd/firn/export/...",
-		may: "cluster/tables cmd/firn/cli cmd/firn/consume cmd/firn/httpapi admin/view " +
+		may: "cluster/tables cmd/firn/cli cmd/firn/reader cmd/firn/httpapi admin/view " +
 			"table/... tiering/bulk tiering/checkpoint tiering/erase/keylist tiering/objectstore tiering/objectstore/open",
-		testsMay: ". firntest",
+		testsMay: ". firntest cmd/firn/consume",
 		never:    pebbleAndRaft + " " + buckets + " github.com/parquet-go",
 	},
 	{packages: "cmd/firn/topic", may: "cmd/firn/cli admin/view"},
@@ -339,9 +340,9 @@ var imports = []importRow{
 	},
 	{
 		packages: "cmd/firn/replay",
-		may: "broker/record/... table/export cmd/firn/cli cmd/firn/reader cmd/firn/export cmd/firn/importer " +
+		may: "broker/record/... table/source cmd/firn/cli cmd/firn/reader cmd/firn/importer " +
 			"cmd/firn/group cmd/firn/produce cmd/firn/topic table/spill",
-		testsMay: ". firntest cmd/firn/schemas cmd/firn/consume",
+		testsMay: ". firntest cmd/firn/schemas cmd/firn/consume cmd/firn/export",
 	},
 	{packages: "cmd/firn/reassign", may: "cmd/firn/cli cluster/balance/..."},
 	{packages: "cmd/firn/broker", may: "admin/view cmd/firn/cli cmd/firn/reassign cmd/firn/topic cluster/balance"},

@@ -43,6 +43,11 @@ func (b *Budget) Decompress(data []byte, codec kgo.CompressionCodecType) ([]byte
 	return data, err
 }
 
+// DecodedBytes estimates the memory of a batch's records.
+func DecodedBytes(batch kgo.FetchBatchMetrics) int64 {
+	return int64(batch.UncompressedBytes + batch.NumRecords*recordOverhead)
+}
+
 // Count adds what a decoded batch takes besides its decompressed bytes.
 func (b *Budget) Count(batch kgo.FetchBatchMetrics) {
 	b.Used.Add(int64(batch.CompressedBytes + batch.NumRecords*recordOverhead))

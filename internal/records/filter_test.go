@@ -1,6 +1,7 @@
 package records
 
 import (
+	"regexp"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -22,6 +23,22 @@ func TestExactHeadersMatchWholeValues(t *testing.T) {
 	for _, text := range []string{"", "id", "=a", "id:a"} {
 		if _, err := ParseExactHeader(text); err == nil {
 			t.Errorf("%q was accepted", text)
+		}
+	}
+}
+
+func TestPatternsFindTextHoweverJSONSpellsIt(t *testing.T) {
+	for _, c := range []struct {
+		text, value string
+		want        bool
+	}{
+		{"Zoë", `{"a":"Zo\u00EB"}`, true}, {`Zo\u00eb`, `"Zo\u00eb"`, true}, {"a/b", `["a\/b"]`, true},
+		{"😀", `"\ud83d\ude00"`, true}, {`say "ë"`, `"say \"\u00eb\""`, true}, {`\"ë\"`, `"\u0022\u00eb\""`, true},
+		{"a\nb", `"a\nb"`, true}, {"ë", `"\\u00eb"`, false}, {"a\nb", `C:\a\nb`, false}, {"ë", `"\u00eb`, false},
+	} {
+		filter := Filter{Value: regexp.MustCompile(regexp.QuoteMeta(c.text))}
+		if filter.MatchesValue([]byte(c.value)) != c.want {
+			t.Errorf("%q in %s: want %t", c.text, c.value, c.want)
 		}
 	}
 }

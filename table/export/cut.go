@@ -23,7 +23,8 @@ const (
 func withSizes(r Range, objects, filled []Range, bytesPerOffset float64) (parts []Range) {
 	add := func(to int64, each float64) {
 		if r.From < to {
-			parts, r.From = append(parts, Range{r.Partition, r.From, to, int64(float64(to-r.From) * each)}), to
+			part := Range{Partition: r.Partition, From: r.From, To: to, Bytes: int64(float64(to-r.From) * each)}
+			parts, r.From = append(parts, part), to
 		}
 	}
 	estimate := func(to int64) {

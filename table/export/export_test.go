@@ -13,7 +13,6 @@ import (
 	"testing/synctest"
 
 	"github.com/google/go-cmp/cmp"
-	"github.com/parquet-go/parquet-go"
 	"pgregory.net/rapid"
 
 	"github.com/firnlog/firn/broker/record"
@@ -51,7 +50,7 @@ func TestHolesAreNoGapsAndThePositionIsTheEndOfTheRange(t *testing.T) {
 	for range 2 {
 		w.logs[0].end += 5
 		w.batch(0, record.PlainProducer(), func(b *record.Builder) {
-			for _, delta := range []int32{2, 4, 8, 10} {
+			for _, delta := range []int32sized(2, 4, 8, 10) {
 				b.AppendAt(delta, 0, nil, []byte("v"))
 			}
 		})
@@ -186,12 +185,12 @@ func TestTwoThousandDaysInTurnAreSortedInBoundedMemory(t *testing.T) {
 
 func TestSplitsGoByBytesAndSmallPartitionsShareOne(t *testing.T) {
 	splits, err := cut([][]Range{
-		{{0, 0, 5, 10}}, {{1, 0, 10, 50}, {1, 10, 20, 45}, {1, 20, 1020, 200}}, {{2, 0, 9000, 20}},
+		{sized(0, 0, 5, 10)}, {sized(1, 0, 10, 50), sized(1, 10, 20, 45), sized(1, 20, 1020, 200)}, {sized(2, 0, 9000, 20)},
 	}, 100)
 	must(t, err)
 	same(t, splits, []Split{
-		{0, 100, []Range{{1, 20, 520, 100}}}, {1, 100, []Range{{1, 520, 1020, 100}}}, {2, 95, []Range{{1, 0, 20, 95}}},
-		{3, 30, []Range{{2, 0, 9000, 20}, {0, 0, 5, 10}}},
+		{0, 100, []Range{sized(1, 20, 520, 100)}}, {1, 100, []Range{sized(1, 520, 1020, 100)}}, {2, 95, []Range{sized(1, 0, 20, 95)}},
+		{3, 30, []Range{sized(2, 0, 9000, 20), sized(0, 0, 5, 10)}},
 	})
 }
 
@@ -200,7 +199,7 @@ func TestRangesCoverTheirPartitionWithoutOverlap(t *testing.T) {
 		var parts []Range
 		var end, next int64
 		for _, offsets := range rapid.SliceOfN(rapid.Int64Range(1, 1000), 1, 9).Draw(t, "offsets") {
-			parts, end = append(parts, Range{0, end, end + offsets, rapid.Int64Range(0, 9000).Draw(t, "bytes")}), end+offsets
+			parts, end = append(parts, sized(0, end, end+offsets, rapid.Int64Range(0, 9000).Draw(t, "bytes"))), end+offsets
 		}
 		for _, r := range cutPartition(parts, rapid.Int64Range(1, 9000).Draw(t, "size")) {
 			if r.From != next || r.To <= r.From {
@@ -220,7 +219,7 @@ func TestTheLedgerOfVersionOne(t *testing.T) {
 	_, plan := w.begin()
 	r := plan.Ranges()[0]
 	plan.ID = "01"
-	totals := Totals{Rows: 1, Files: 2, Bytes: 3, Dead: 4, Gaps: []Range{{1, 2, 3, 0}}}
+	totals := Totals{Rows: 1, Files: 2, Bytes: 3, Dead: 4, Gaps: []Range{sized(1, 2, 3, 0)}}
 	got, err := json.MarshalIndent(map[string]any{
 		planKey(1): plan, doneKey(1): totals, receiptKey(plan, r): receipt{Totals: totals, Sizes: map[string]int64{plan.fileKey(r, dayOf(0)): 3}},
 	}, "", " ")

@@ -10,7 +10,6 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/parquet-go/parquet-go"
 	"go.uber.org/goleak"
 
 	"github.com/firnlog/firn/broker/record"
@@ -68,7 +67,7 @@ func (w *world) Read(_ context.Context, r Reading, visit func(record.Batch) erro
 	}
 	log := w.logs[r.Partition]
 	if r.From < log.start {
-		return &GapError{Range{Partition: r.Partition, From: r.From, To: log.start}}
+		return &GapError{Range: Range{Partition: r.Partition, From: r.From, To: log.start}}
 	}
 	for _, batch := range log.batches {
 		if batch.NextOffset() > r.From && batch.BaseOffset() < r.To {
@@ -114,7 +113,9 @@ func (w *world) wanted() Request {
 	request := w.request
 	request.Partitions = len(w.logs)
 	for i, log := range w.logs {
-		request.Wanted = append(request.Wanted, Wanted{Range{Partition: int32(i), From: log.start, To: log.end}, log.start, log.end})
+		request.Wanted = append(request.Wanted, Wanted{
+			Range: Range{Partition: int32(i), From: log.start, To: log.end}, LogStart: log.start, LogEnd: log.end,
+		})
 	}
 	return request
 }
@@ -220,4 +221,8 @@ func (w *world) checkEachOnce() {
 	if got, want := w.exported(), slices.Sorted(slices.Values(w.written)); !slices.Equal(got, want) {
 		w.t.Fatalf("exported %v, want %v", got, want)
 	}
+}
+
+func sized(partition int32, from, to, bytes int64) Range {
+	return Range{Partition: partition, From: from, To: to, Bytes: bytes}
 }

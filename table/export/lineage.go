@@ -14,23 +14,6 @@ import (
 	"github.com/firnlog/firn/internal/records"
 )
 
-// Lineage provides the leader epochs (KIP-320) and start offsets of a topic's partitions. An export uses them to detect
-// that a log has lost records.
-type Lineage interface {
-	// LeaderEpochs returns the current leader epoch of each partition that has one. It returns nil if the export runs
-	// without a broker.
-	LeaderEpochs(ctx context.Context) (map[int32]int32, error)
-	// LogEpochs returns the newest leader epoch in each partition's log, given the result of LeaderEpochs. It can be lower
-	// than the leader's epoch if the log is a copy of another cluster's.
-	LogEpochs(ctx context.Context, leaders map[int32]int32) (map[int32]int32, error)
-	// EpochEnds returns the end offset of the leader epoch requested for each partition, and omits a partition for which
-	// that is unknown. On a read replica or without a broker, the newest epoch ends at math.MaxInt64.
-	EpochEnds(ctx context.Context, asked map[int32]int32) (map[int32]epochs.End, error)
-	// KeptStart returns the first offset that is readable, or that an undo can still bring back. It returns math.MaxInt64
-	// if the export runs without a broker.
-	KeptStart(ctx context.Context, partition int32) (int64, error)
-}
-
 // ErrSuperseded means that the destination was last written from another cluster, which was restored from this one.
 var ErrSuperseded = errors.New("another cluster was restored from this one and has taken its place, so nothing is " +
 	"exported: connect to that cluster")

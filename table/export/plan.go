@@ -65,20 +65,6 @@ type Split struct {
 	Ranges []Range `json:"ranges"`
 }
 
-// Range is the offsets [From, To) of a partition. When a plan appends rows, each range becomes one file, or one file
-// per day or other table partition.
-type Range struct {
-	Partition int32 `json:"partition"`
-	From      int64 `json:"from"`
-	To        int64 `json:"to"`
-	Bytes     int64 `json:"bytes,omitempty"` // estimated size in the log
-}
-
-// String describes the range for messages.
-func (r Range) String() string {
-	return fmt.Sprintf("offsets %d to %d of partition %d", r.From, r.To-1, r.Partition)
-}
-
 // Ranges lists the ranges of all splits.
 func (p *Plan) Ranges() (ranges []Range) {
 	for _, split := range p.Splits {

@@ -40,13 +40,6 @@ type Request struct {
 	ContinueAfter string
 }
 
-// Wanted is the requested offset range of a partition. From is ignored once the partition has an export position.
-type Wanted struct {
-	Range
-	LogStart int64
-	LogEnd   int64 // the log end offset; −1 if it is unknown, or the export position need not be checked against it
-}
-
 // Start returns the offset at which a partition's export resumes after last, which may be nil.
 func (r Request) Start(last *Plan, wanted Wanted) int64 {
 	if last == nil {

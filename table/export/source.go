@@ -3,41 +3,37 @@ package export
 import (
 	"context"
 	"errors"
-	"fmt"
 
 	"github.com/firnlog/firn/broker/record"
+	"github.com/firnlog/firn/table/source"
 )
 
-// Source is the log of a topic. Its methods are called concurrently.
-type Source interface {
-	// Objects returns, in offset order, the subranges of r whose stored size is known, with Bytes set.
-	Objects(ctx context.Context, r Range) ([]Range, error)
-	// Read visits the committed batches of records that overlap a range, in order. It may skip batches outside the
-	// export's time window. A batch is valid until visit returns. Offsets that are deleted end the read with a *GapError.
-	Read(ctx context.Context, r Reading, visit func(record.Batch) error) error
-	// Ends returns the current last stable offset of each partition. Only upserts of a compacted topic need them. It fails
-	// if the export runs without a broker.
-	Ends(ctx context.Context) (map[int32]int64, error)
-}
-
-// Reading is a read request to a Source.
-type Reading struct {
-	Range
-	Glance bool // only the first records are needed, so do not read ahead
-}
-
-// GapError reports deleted offsets. Everything before From was read, and the log continues at To.
-type GapError struct{ Range }
-
-func (e *GapError) Error() string { return fmt.Sprintf("%s have been deleted", e.Range) }
+// The types in which an export sees its topic.
+type (
+	// Source is the log of the topic.
+	Source = source.Log
+	// Lineage tells whether the log has lost records.
+	Lineage = source.Lineage
+	// Range is offsets of a partition. When a plan appends rows, each range becomes one file, or one file per day or
+	// other table partition.
+	Range = source.Range
+	// Wanted is a requested range. From is ignored once the partition has an export position.
+	Wanted = source.Wanted
+	// Reading is a read request to a Source.
+	Reading = source.Reading
+	// GapError reports deleted offsets.
+	GapError = source.GapError
+	// Compaction holds the topic settings that determine when tombstones are removed.
+	Compaction = source.Compaction
+)
 
 // readPastGaps reads a range, skipping and returning its deleted offsets. visit also gets the offsets that are still
 // wanted, because a batch may extend beyond them.
-func readPastGaps(ctx context.Context, source Source, r Reading, visit func(record.Batch, Range) error) (
+func readPastGaps(ctx context.Context, log Source, r Reading, visit func(record.Batch, Range) error) (
 	gaps []Range, err error,
 ) {
 	for r.From < r.To {
-		err := source.Read(ctx, r, func(batch record.Batch) error {
+		err := log.Read(ctx, r, func(batch record.Batch) error {
 			wanted := r.Range
 			r.From = max(r.From, batch.NextOffset()) // the same batch may be in two objects, or in an object and the log
 			return visit(batch, wanted)

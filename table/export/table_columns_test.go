@@ -9,8 +9,6 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/parquet-go/parquet-go"
-
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/internal/golden"
 	"github.com/firnlog/firn/table/columns"
@@ -188,7 +186,7 @@ func TestTheTableDocumentsOfVersionOne(t *testing.T) {
 		plan.ID, plan.Table.UUID, plan.Table.Diverged = "01", "02", []Range{{From: 1, To: 2}}
 		plan.Epochs = nil // they are optional, and have a test of their own
 		var change iceberg.Change
-		plan.describe(&change, new(iceberg.Table), Totals{Dead: 1, Gaps: []Range{{1, 2, 3, 0}}})
+		plan.describe(&change, new(iceberg.Table), Totals{Dead: 1, Gaps: []Range{sized(1, 2, 3, 0)}})
 		file := iceberg.DataFile{
 			Path: "s3://lake/t/data/01-0-0-1.parquet", Rows: 1, Size: 3, ReceiptDay: new(int32(4)), ValueCounts: map[int]int64{5: 1},
 			NullCounts: map[int]int64{5: 0}, Lower: map[int][]byte{5: {6}}, Upper: map[int][]byte{5: {7}},

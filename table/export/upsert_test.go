@@ -138,11 +138,11 @@ func TestATombstoneThatCompactionMayHaveRemoved(t *testing.T) {
 		removed, behind bool
 		again, gap      bool
 	}{
-		"only compacted":             {policy: Compaction{true, false, time.Hour}, wait: 2 * time.Hour, removed: true, again: true},
-		"compacted and deleted":      {policy: Compaction{true, true, time.Hour}, wait: 2 * time.Hour, removed: true, gap: true},
-		"in time":                    {policy: Compaction{true, true, time.Hour}, wait: time.Minute},
-		"not compacted":              {policy: Compaction{false, true, time.Hour}, wait: 2 * time.Hour},
-		"after a run that ends soon": {policy: Compaction{true, false, time.Hour}, wait: 2 * time.Hour, removed: true, behind: true, again: true},
+		"only compacted":             {policy: Compaction{Compacts: true, DeleteRetention: time.Hour}, wait: 2 * time.Hour, removed: true, again: true},
+		"compacted and deleted":      {policy: Compaction{Compacts: true, Deletes: true, DeleteRetention: time.Hour}, wait: 2 * time.Hour, removed: true, gap: true},
+		"in time":                    {policy: Compaction{Compacts: true, Deletes: true, DeleteRetention: time.Hour}, wait: time.Minute},
+		"not compacted":              {policy: Compaction{Deletes: true, DeleteRetention: time.Hour}, wait: 2 * time.Hour},
+		"after a run that ends soon": {policy: Compaction{Compacts: true, DeleteRetention: time.Hour}, wait: 2 * time.Hour, removed: true, behind: true, again: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

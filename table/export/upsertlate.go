@@ -30,12 +30,6 @@ const (
 // some keys.
 var errUnknownKeys = errors.New("the topic no longer shows all its keys")
 
-// Compaction holds the topic settings that determine when tombstones are removed.
-type Compaction struct {
-	Compacts, Deletes bool          // whether cleanup.policy includes compact and delete, respectively
-	DeleteRetention   time.Duration // delete.retention.ms
-}
-
 // checkCompaction handles tombstones that compaction may have removed before they were read. That is possible only if
 // delete.retention.ms has passed since current, the time at which the table was last up to date. It then rereads the
 // topic to find the keys that still exist, or failing that, reports the affected ranges as gaps.

@@ -123,7 +123,7 @@ func (e *Export) testWhere(ctx context.Context, plan *Plan, ranges []Range) erro
 		return it.Err()
 	}
 	for i := 0; i < len(ranges) && err == nil; i++ {
-		_, err = readPastGaps(ctx, e.Source, Reading{ranges[i], true}, visit)
+		_, err = readPastGaps(ctx, e.Source, Reading{Range: ranges[i], Glance: true}, visit)
 	}
 	switch {
 	case errors.Is(err, errEnough):

@@ -16,7 +16,6 @@ import (
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/records"
-	"github.com/firnlog/firn/table/export"
 )
 
 const (
@@ -50,7 +49,7 @@ var (
 
 // read visits the batches of a range. Unless r.Glance is set, it sends the next fetch while the previous one's batches
 // are being visited.
-func (b *Brokers) read(ctx context.Context, r export.Reading, visit func(record.Batch) error) error {
+func (b *Brokers) read(ctx context.Context, r Reading, visit func(record.Batch) error) error {
 	visitAll := func(batches []record.Batch) error {
 		for _, batch := range batches {
 			if err := visit(batch); err != nil {
@@ -73,7 +72,7 @@ func (b *Brokers) read(ctx context.Context, r export.Reading, visit func(record.
 	return cmp.Or(visiting.Wait(), err) // prefer visit's error, because the caller would continue past a GapError
 }
 
-func (b *Brokers) fetchAll(ctx context.Context, r export.Range, maxBytes int32, take func([]record.Batch) error) error {
+func (b *Brokers) fetchAll(ctx context.Context, r Range, maxBytes int32, take func([]record.Batch) error) error {
 	for age, moved := leaderAge, time.Now(); r.From < r.To; {
 		batches, next, err := b.fetch(ctx, r, maxBytes, age)
 		if err == nil {
@@ -104,12 +103,12 @@ func isFinal(err error) bool {
 	if errors.As(err, &code) {
 		return !code.Retriable && code != kerr.FencedLeaderEpoch
 	}
-	return errors.Is(err, errMadeAnew) || errors.As(err, new(*export.GapError)) ||
+	return errors.Is(err, errMadeAnew) || errors.As(err, new(*GapError)) ||
 		errors.As(err, new(*record.CorruptError))
 }
 
 // fetch sends one Fetch request. On success, next is greater than r.From.
-func (b *Brokers) fetch(ctx context.Context, r export.Range, maxBytes int32, age time.Duration) (
+func (b *Brokers) fetch(ctx context.Context, r Range, maxBytes int32, age time.Duration) (
 	batches []record.Batch, next int64, err error,
 ) {
 	leader, err := b.leader(ctx, r.Partition, age)
@@ -171,13 +170,13 @@ func (b *Brokers) leader(ctx context.Context, partition int32, age time.Duration
 }
 
 // outOfRange returns a GapError if the log start offset is above r.From, and otherwise OFFSET_OUT_OF_RANGE.
-func (b *Brokers) outOfRange(ctx context.Context, r export.Range) error {
+func (b *Brokers) outOfRange(ctx context.Context, r Range) error {
 	starts, err := kadm.NewClient(b.Client).ListStartOffsets(ctx, b.Topic)
 	switch start, found := starts.Lookup(b.Topic, r.Partition); {
 	case !found || start.Err != nil:
 		return cmp.Or(start.Err, err, records.ErrIncompleteResponse)
 	case start.Offset > r.From:
-		return &export.GapError{Range: export.Range{Partition: r.Partition, From: r.From, To: start.Offset}}
+		return &GapError{Range: Range{Partition: r.Partition, From: r.From, To: start.Offset}}
 	}
 	return kerr.OffsetOutOfRange
 }

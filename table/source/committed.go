@@ -7,12 +7,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn/broker/record"
-	"github.com/firnlog/firn/table/export"
+	"github.com/firnlog/firn/internal/records"
 )
 
 // committed returns the batches of a fetch response that overlap r, without transaction markers and aborted batches,
 // and the offset to fetch next.
-func committed(answer *kmsg.FetchResponseTopicPartition, r export.Range) (
+func committed(answer *kmsg.FetchResponseTopicPartition, r Range) (
 	batches []record.Batch, next int64, err error,
 ) {
 	aborted := make([]record.AbortedTransaction, len(answer.AbortedTransactions))
@@ -45,12 +45,12 @@ func committed(answer *kmsg.FetchResponseTopicPartition, r export.Range) (
 }
 
 // converted is like committed, for the message formats before Kafka 0.11, which old clusters may still hold.
-func converted(answer *kmsg.FetchResponseTopicPartition, r export.Range) (
+func converted(answer *kmsg.FetchResponseTopicPartition, r Range) (
 	batches []record.Batch, next int64, err error,
 ) {
-	fetched, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{
+	fetched, next := records.NewBudget(requestsAhead*requestBytes).Process(kgo.ProcessFetchPartitionOpts{
 		Offset: r.From, Partition: r.Partition, IsolationLevel: kgo.ReadCommitted(),
-	}, answer, kgo.DefaultDecompressor(), nil)
+	}, answer)
 	for _, old := range fetched.Records {
 		options, timestamp := record.PlainProducer(), old.Timestamp.UnixMilli()
 		switch options.BaseOffset = old.Offset; old.Attrs.TimestampType() {

@@ -10,12 +10,10 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-
-	"github.com/firnlog/firn/table/export"
 )
 
 // Compaction reads the topic's cleanup.policy and delete.retention.ms.
-func (b *Brokers) Compaction(ctx context.Context) (c export.Compaction, err error) {
+func (b *Brokers) Compaction(ctx context.Context) (c Compaction, err error) {
 	described, err := kadm.NewClient(b.Client).DescribeTopicConfigs(ctx, b.Topic)
 	if err != nil {
 		return c, err
@@ -39,7 +37,7 @@ func (b *Brokers) Compaction(ctx context.Context) (c export.Compaction, err erro
 	return c, nil
 }
 
-// Ends implements export.Source.
+// Ends implements Log.
 func (t *Topic) Ends(ctx context.Context) (map[int32]int64, error) {
 	if t.Brokers == nil {
 		return nil, errors.New("listing the end offsets requires a broker")

@@ -7,16 +7,15 @@ import (
 	"github.com/firnlog/firn/internal/limit"
 	"github.com/firnlog/firn/internal/records"
 	"github.com/firnlog/firn/internal/skip"
-	"github.com/firnlog/firn/table/export"
 )
 
 // Find makes reads also skip the offsets of the given ranges, one for each partition, that the topic's index rules out
 // for a lookup. It lasts until the next Narrow. Call it after setting t.Window, and not during a read.
-func (t *Topic) Find(ctx context.Context, lookup skip.Lookup, ranges []export.Range) (scope records.Scope, err error) {
+func (t *Topic) Find(ctx context.Context, lookup skip.Lookup, ranges []Range) (scope records.Scope, err error) {
 	if t.found = nil; len(lookup.Terms) == 0 {
 		return scope, nil
 	}
-	narrow := func(ctx context.Context, r export.Range) (records.Skips, error) {
+	narrow := func(ctx context.Context, r Range) (records.Skips, error) {
 		skips, err := t.skipsOf(ctx, r.Partition)
 		if err != nil {
 			return skips, err
@@ -26,7 +25,7 @@ func (t *Topic) Find(ctx context.Context, lookup skip.Lookup, ranges []export.Ra
 		})
 		return skips, err
 	}
-	found, window := map[int32]records.Skips{}, limit.Window[export.Range]{Items: windowLookups}
+	found, window := map[int32]records.Skips{}, limit.Window[Range]{Items: windowLookups}
 	for skips, err := range limit.Ordered(ctx, window, limit.Each(ranges), narrow) {
 		partition := ranges[len(found)].Partition
 		if err != nil {

@@ -16,12 +16,11 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/records"
 	"github.com/firnlog/firn/internal/retry"
-	"github.com/firnlog/firn/table/export"
 )
 
-var _ export.Lineage = (*Brokers)(nil)
+var _ Lineage = (*Brokers)(nil)
 
-// LeaderEpochs implements export.Lineage.
+// LeaderEpochs implements Lineage.
 func (b *Brokers) LeaderEpochs(ctx context.Context) (epochs map[int32]int32, err error) {
 	err = retry.Do(ctx, b.acrossElection(), func() error {
 		request := kmsg.NewPtrMetadataRequest()
@@ -51,7 +50,7 @@ func (b *Brokers) LeaderEpochs(ctx context.Context) (epochs map[int32]int32, err
 	return epochs, nil
 }
 
-// LogEpochs implements export.Lineage. It normally returns the argument leaders unchanged. On a read replica or the
+// LogEpochs implements Lineage. It normally returns the argument leaders unchanged. On a read replica or the
 // destination of a link, a log contains the leader epochs of the source cluster, so it looks them up.
 func (b *Brokers) LogEpochs(ctx context.Context, leaders map[int32]int32) (map[int32]int32, error) {
 	if !b.linked && !b.attached {
@@ -99,7 +98,7 @@ func (b *Brokers) logEnds(ctx context.Context, partitions map[int32]int32) (map[
 	return ends, nil
 }
 
-// EpochEnds implements export.Lineage.
+// EpochEnds implements Lineage.
 func (b *Brokers) EpochEnds(ctx context.Context, asked map[int32]int32) (ends map[int32]epochs.End, err error) {
 	if len(asked) == 0 {
 		return nil, nil
@@ -144,7 +143,7 @@ func (b *Brokers) sourceEpochEnds(ctx context.Context, asked map[int32]int32) (m
 	return ends, nil
 }
 
-// KeptStart implements export.Lineage. It sends ListOffsets directly to the leader, because the client's own routing
+// KeptStart implements Lineage. It sends ListOffsets directly to the leader, because the client's own routing
 // would drop firn's tagged field.
 func (b *Brokers) KeptStart(ctx context.Context, partition int32) (start int64, err error) {
 	const earliest = -2

@@ -7,7 +7,6 @@ import (
 
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/internal/records"
-	"github.com/firnlog/firn/table/export"
 )
 
 // scanRecords limits the records that a scan collects from several batches for one visit, to about 2 MB of memory.
@@ -23,7 +22,7 @@ func (t *Topic) ScanOffsets(ctx context.Context, partition int32) records.Scan {
 		var it record.Iterator
 		var found []*kgo.Record
 		size := 0
-		wanted := export.Reading{Range: export.Range{Partition: partition, From: from, To: to}}
+		wanted := Reading{Range: Range{Partition: partition, From: from, To: to}}
 		err := t.Read(ctx, wanted, func(batch record.Batch) error {
 			if err := it.Reset(batch); err != nil {
 				return err

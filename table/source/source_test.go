@@ -18,7 +18,6 @@ import (
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/internal/epochs"
 	"github.com/firnlog/firn/internal/kafka"
-	"github.com/firnlog/firn/table/export"
 	"github.com/firnlog/firn/tiering/bulk"
 	"github.com/firnlog/firn/tiering/objectstore"
 	"github.com/firnlog/firn/tiering/segment"
@@ -48,12 +47,12 @@ func TestAFetchGivesCommittedBatchesAndPassesMarkers(t *testing.T) {
 		RecordBatches: slices.Concat(batchAt(1, 1), batchAt(2, 2), marker(3, record.Abort), batchAt(4, 1), marker(5, record.Commit),
 			batchAt(6, 1), marker(7, record.Abort), batchAt(8, -1)[:40]),
 	}
-	batches, next, err := committed(answer, export.Range{From: 1, To: 9})
+	batches, next, err := committed(answer, Range{From: 1, To: 9})
 	if err != nil || next != 8 || len(batches) != 2 || batches[0].BaseOffset() != 2 || batches[1].BaseOffset() != 4 {
 		t.Errorf("%v, %d, %v", batches, next, err)
 	}
 	answer.RecordBatches[record.HeaderSize]++
-	if _, _, err := committed(answer, export.Range{From: 1, To: 9}); !isFinal(err) {
+	if _, _, err := committed(answer, Range{From: 1, To: 9}); !isFinal(err) {
 		t.Errorf("a damaged batch: %v", err)
 	}
 }
@@ -62,7 +61,7 @@ func TestMessagesOfOldFormatsAreRead(t *testing.T) {
 	old := (&kmsg.MessageV0{Offset: 3, Value: []byte("old")}).AppendTo(nil)
 	binary.BigEndian.PutUint32(old[8:], uint32(len(old)-12))
 	binary.BigEndian.PutUint32(old[12:], crc32.ChecksumIEEE(old[16:]))
-	batches, next, err := committed(&kmsg.FetchResponseTopicPartition{RecordBatches: append(old, batchAt(4, -1)...)}, export.Range{From: 3, To: 9})
+	batches, next, err := committed(&kmsg.FetchResponseTopicPartition{RecordBatches: append(old, batchAt(4, -1)...)}, Range{From: 3, To: 9})
 	if err != nil || next != 5 || len(batches) != 2 || batches[0].MaxTimestamp() != -1 || !bytes.Contains(batches[0], []byte("old")) {
 		t.Errorf("%v, %d, %v", batches, next, err)
 	}
@@ -87,7 +86,7 @@ func upload(t testing.TB, bucket objectstore.Bucket, start, end int64) (snapshot
 
 func readAll(t *testing.T, topic *Topic, to int64) string {
 	var offsets []int64
-	err := topic.Read(t.Context(), export.Reading{Range: export.Range{To: to}}, func(batch record.Batch) error {
+	err := topic.Read(t.Context(), Reading{Range: Range{To: to}}, func(batch record.Batch) error {
 		offsets = append(offsets, batch.BaseOffset())
 		return nil
 	})
@@ -131,7 +130,7 @@ func TestAFailedVisitIsNotTakenForAFaultOfTheBucket(t *testing.T) {
 	snapshot, _ := upload(t, bucket, 0, 2)
 	topic := &Topic{Brokers: &Brokers{}, Detour: func(err error) { t.Fatal(err) }}
 	topic.Use(bucket, snapshot)
-	if err := topic.Read(t.Context(), export.Reading{Range: export.Range{To: 2}}, func(record.Batch) error { return full }); err != full {
+	if err := topic.Read(t.Context(), Reading{Range: Range{To: 2}}, func(record.Batch) error { return full }); err != full {
 		t.Error(err)
 	}
 }

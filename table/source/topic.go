@@ -10,7 +10,6 @@ import (
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/internal/limit"
 	"github.com/firnlog/firn/internal/records"
-	"github.com/firnlog/firn/table/export"
 	"github.com/firnlog/firn/tiering/bulk"
 	"github.com/firnlog/firn/tiering/segment"
 )
@@ -20,11 +19,11 @@ const (
 	// That is enough to keep one export job busy with little memory.
 	requestBytes  = 2 << 20
 	requestsAhead = 8
-	// glanceBytes is the request size for reads that need only the first records (export.Reading.Glance).
+	// glanceBytes is the request size for reads that need only the first records (Reading.Glance).
 	glanceBytes = 256 << 10
 )
 
-// Topic is the export.Source for one topic. It needs Brokers, a snapshot passed to Use, or both.
+// Topic is the Log for one topic. It needs Brokers, a snapshot passed to Use, or both.
 type Topic struct {
 	Brokers *Brokers
 	// Window is a time range. Read may skip batches that have no record in it, but the caller must still check each
@@ -39,7 +38,7 @@ type Topic struct {
 	// BadObject, if not nil, is called each time a read falls back to the brokers because an object is missing or corrupt.
 	BadObject func(key string, corrupt bool)
 	// BucketBytes and BrokerBytes count the bytes of the batches read from the bucket and from brokers, excluding reads
-	// with export.Reading.Glance set.
+	// with Reading.Glance set.
 	BucketBytes, BrokerBytes atomic.Int64
 
 	history  atomic.Pointer[history]
@@ -50,7 +49,7 @@ type Topic struct {
 	step     int64                   // bytes charged to limit at a time
 }
 
-var _ export.Source = (*Topic)(nil)
+var _ Log = (*Topic)(nil)
 
 // history is the part of a topic that can be read from the bucket: a bulk.Snapshot and the readers for it.
 type history struct {
@@ -60,7 +59,7 @@ type history struct {
 	whole, glances *bulk.Reader
 }
 
-// Limit sets a rate limit for reads; 0 means none. Reads with export.Reading.Glance set are exempt. Call it before the
+// Limit sets a rate limit for reads; 0 means none. Reads with Reading.Glance set are exempt. Call it before the
 // first read.
 func (t *Topic) Limit(bytesPerSecond int64) {
 	const stepsPerSecond = 20 // throttle in steps, because sleeping for each small batch would oversleep
@@ -107,28 +106,28 @@ func (h *history) has(partition int32) (start, end int64) {
 	return h.held[partition].From, h.held[partition].To
 }
 
-// Objects implements export.Source. Offset ranges that are skipped because of t.Window count as zero bytes.
-func (t *Topic) Objects(ctx context.Context, r export.Range) (objects []export.Range, err error) {
+// Objects implements Log. Offset ranges that are skipped because of t.Window count as zero bytes.
+func (t *Topic) Objects(ctx context.Context, r Range) (objects []Range, err error) {
 	skips, err := t.skipsOf(ctx, r.Partition)
 	if err != nil {
 		return nil, err
 	}
 	for from, to := range skips.Rest(r.From, r.To) {
 		if r.From < from {
-			objects = append(objects, export.Range{Partition: r.Partition, From: r.From, To: from})
+			objects = append(objects, Range{Partition: r.Partition, From: r.From, To: from})
 		}
-		more, err := t.objects(ctx, export.Range{Partition: r.Partition, From: from, To: to})
+		more, err := t.objects(ctx, Range{Partition: r.Partition, From: from, To: to})
 		if objects, r.From = append(objects, more...), to; err != nil {
 			return objects, err
 		}
 	}
 	if r.From < r.To {
-		objects = append(objects, export.Range{Partition: r.Partition, From: r.From, To: r.To})
+		objects = append(objects, Range{Partition: r.Partition, From: r.From, To: r.To})
 	}
 	return objects, nil
 }
 
-func (t *Topic) objects(ctx context.Context, r export.Range) (objects []export.Range, err error) {
+func (t *Topic) objects(ctx context.Context, r Range) (objects []Range, err error) {
 	h := t.history.Load()
 	if _, end := h.has(r.Partition); end <= r.From {
 		return nil, nil
@@ -138,21 +137,21 @@ func (t *Topic) objects(ctx context.Context, r export.Range) (objects []export.R
 			// Ignore err: the caller estimates the remaining sizes, and Read deals with the failure later.
 			return objects, context.Cause(ctx)
 		}
-		objects = append(objects, export.Range{Partition: e.Partition, From: e.From, To: e.To, Bytes: e.Bytes})
+		objects = append(objects, Range{Partition: e.Partition, From: e.From, To: e.To, Bytes: e.Bytes})
 	}
 	return objects, nil
 }
 
 // reading is the state of one Read. From advances with each batch.
 type reading struct {
-	export.Reading
+	Reading
 	visit   func(record.Batch) error
 	stopped error  // the error that visit returned
 	gone    string // the key of the deleted object that last caused a snapshot renewal
 }
 
-// Read implements export.Source.
-func (t *Topic) Read(ctx context.Context, wanted export.Reading, visit func(record.Batch) error) error {
+// Read implements Log.
+func (t *Topic) Read(ctx context.Context, wanted Reading, visit func(record.Batch) error) error {
 	skips, err := t.skipsOf(ctx, wanted.Partition)
 	if err != nil {
 		return err
@@ -176,7 +175,7 @@ func (t *Topic) read(ctx context.Context, r *reading) (err error) {
 		case t.Brokers != nil:
 			err = t.fromBrokers(ctx, r)
 		case r.From < start:
-			err = &export.GapError{Range: export.Range{Partition: r.Partition, From: r.From, To: start}}
+			err = &GapError{Range: Range{Partition: r.Partition, From: r.From, To: start}}
 		default:
 			err = fmt.Errorf("%s are not in the bucket and must be read from a broker", r.Range)
 		}

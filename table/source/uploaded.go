@@ -7,20 +7,19 @@ import (
 
 	"github.com/firnlog/firn/internal/epochs"
 	"github.com/firnlog/firn/internal/kafka"
-	"github.com/firnlog/firn/table/export"
 	"github.com/firnlog/firn/tiering/bulk"
 )
 
-// Uploaded is the export.Lineage of a snapshot that was made without a broker. The log continues beyond the snapshot,
+// Uploaded is the Lineage of a snapshot that was made without a broker. The log continues beyond the snapshot,
 // so its newest leader epoch counts as open-ended.
 type Uploaded struct{ Snapshot *bulk.Snapshot }
 
-var _ export.Lineage = Uploaded{}
+var _ Lineage = Uploaded{}
 
-// LeaderEpochs implements export.Lineage. It returns nil, because the current leaders are unknown without a broker.
+// LeaderEpochs implements Lineage. It returns nil, because the current leaders are unknown without a broker.
 func (Uploaded) LeaderEpochs(context.Context) (map[int32]int32, error) { return nil, nil }
 
-// LogEpochs implements export.Lineage.
+// LogEpochs implements Lineage.
 func (u Uploaded) LogEpochs(context.Context, map[int32]int32) (map[int32]int32, error) {
 	epochs := map[int32]int32{}
 	for i := range u.Snapshot.Partitions {
@@ -35,7 +34,7 @@ func (u Uploaded) LogEpochs(context.Context, map[int32]int32) (map[int32]int32, 
 	return epochs, nil
 }
 
-// EpochEnds implements export.Lineage.
+// EpochEnds implements Lineage.
 func (u Uploaded) EpochEnds(_ context.Context, asked map[int32]int32) (map[int32]epochs.End, error) {
 	ends := map[int32]epochs.End{}
 	for i := range u.Snapshot.Partitions {
@@ -47,6 +46,6 @@ func (u Uploaded) EpochEnds(_ context.Context, asked map[int32]int32) (map[int32
 	return ends, nil
 }
 
-// KeptStart implements export.Lineage. It returns math.MaxInt64, so that an export without a broker never waits for
+// KeptStart implements Lineage. It returns math.MaxInt64, so that an export without a broker never waits for
 // deleted records to be brought back.
 func (Uploaded) KeptStart(context.Context, int32) (int64, error) { return math.MaxInt64, nil }

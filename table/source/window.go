@@ -10,7 +10,6 @@ import (
 
 	"github.com/firnlog/firn/internal/records"
 	"github.com/firnlog/firn/internal/retry"
-	"github.com/firnlog/firn/table/export"
 )
 
 // windowLookups is the number of partitions in which the offsets of a time window are looked up concurrently. Each
@@ -19,7 +18,7 @@ const windowLookups = 16
 
 // Narrow advances the start of each wanted range to the first offset that may be in t.Window, discarding any cached
 // lookups first. It may call warn concurrently.
-func (t *Topic) Narrow(ctx context.Context, wanted []export.Wanted, warn func(partition int32, note string)) error {
+func (t *Topic) Narrow(ctx context.Context, wanted []Wanted, warn func(partition int32, note string)) error {
 	t.skips.Clear()
 	t.found = nil
 	group, ctx := errgroup.WithContext(ctx)

@@ -102,7 +102,7 @@ func printer[T any, R result[T]](format *string, do func(*cobra.Command, []strin
 		}
 		var text strings.Builder
 		err = errors.Join(err, value.WriteText(&text))
-		_, writeErr := io.WriteString(out, escapeExcept(text.String(), "\n\t"))
+		_, writeErr := io.WriteString(out, PrintableLines(text.String()))
 		return errors.Join(err, writeErr)
 	}
 }

@@ -11,6 +11,9 @@ import (
 // the names of groups, members and transactions come from untrusted clients.
 func Printable(text string) string { return escapeExcept(text, "") }
 
+// PrintableLines is like Printable, but keeps line feeds and tabs.
+func PrintableLines(text string) string { return escapeExcept(text, "\n\t") }
+
 func escapeExcept(text, kept string) string {
 	var out strings.Builder
 	for len(text) > 0 {

@@ -14,23 +14,14 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/firnlog/firn/cmd/firn/cli"
-	"github.com/firnlog/firn/internal/limit"
+	"github.com/firnlog/firn/cmd/firn/reader"
 	"github.com/firnlog/firn/internal/records"
 	"github.com/firnlog/firn/tiering/bulk"
-	"github.com/firnlog/firn/tiering/objectstore"
 )
-
-// StoreOfBroker is the value of --from-bucket when no URL is given. It selects the object store that the broker reports
-// for the topic.
-const StoreOfBroker = "the broker's"
-
-// DefaultPinLease is the default for --lease: how long a pin protects objects from deletion if the command neither
-// renews nor releases it.
-const DefaultPinLease = 6 * time.Hour
 
 // bucketFlags are --from-bucket and its related flags.
 type bucketFlags struct {
-	store    string // a URL or StoreOfBroker; empty to fetch from the brokers
+	store    string // a URL or reader.StoreOfBroker; empty to fetch from the brokers
 	noBroker bool
 	cluster  string
 	lease    time.Duration
@@ -42,12 +33,12 @@ func (b *bucketFlags) addFlags(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringVar(&b.store, "from-bucket", "",
 		"read from the object store at this `URL`, as in firn.object.store (without a URL: the broker's store)")
-	flags.Lookup("from-bucket").NoOptDefVal = StoreOfBroker
+	flags.Lookup("from-bucket").NoOptDefVal = reader.StoreOfBroker
 	flags.BoolVar(&b.noBroker, "no-broker", false,
 		"from-bucket: do not contact a broker; read the latest checkpoint and the objects uploaded since")
 	flags.StringVar(&b.cluster, "cluster", "",
 		"no-broker: cluster `ID`, as in the bucket's keys (default the only cluster that no restore has taken over)")
-	flags.DurationVar(&b.lease, "lease", DefaultPinLease,
+	flags.DurationVar(&b.lease, "lease", reader.DefaultPinLease,
 		"from-bucket: how long the objects stay pinned without progress; the command releases them when it exits")
 	flags.StringVar(&b.resume, "resume", "",
 		"from-bucket: save the output position in this `FILE`, and resume from it if it exists")
@@ -67,7 +58,7 @@ func (b *bucketFlags) check(changed func(name string) bool, args []string) (topi
 		}
 		return args, nil
 	}
-	if url := slices.IndexFunc(args, cli.IsURL); url >= 0 && b.store == StoreOfBroker {
+	if url := slices.IndexFunc(args, cli.IsURL); url >= 0 && b.store == reader.StoreOfBroker {
 		b.store = args[url]
 		args = slices.Delete(slices.Clone(args), url, url+1)
 	}
@@ -90,7 +81,7 @@ func (b *bucketFlags) check(changed func(name string) bool, args []string) (topi
 		return nil, errors.New("--lease must be positive")
 	case b.cluster != "" && !b.noBroker:
 		return nil, errors.New("--cluster requires --no-broker: a broker knows its cluster id")
-	case b.noBroker && b.store == StoreOfBroker:
+	case b.noBroker && b.store == reader.StoreOfBroker:
 		return nil, errors.New("--no-broker requires the object store: --from-bucket URL")
 	case b.noBroker && (changed("lease") || changed("http") || changed("brokers")):
 		return nil, errors.New("--no-broker cannot be combined with -b, --lease or --http")
@@ -133,8 +124,8 @@ func (c *Request) runFromBucket(cmd *cobra.Command, output records.Output) (err 
 	}
 	warn(notes, c.bucketWarning(ctx, source.snapshot, wanted))
 	c.configure(reading, cmd, output)
-	reader := bulk.NewReader(bulk.Options{Bucket: source.bucket, Snapshot: source.snapshot})
-	index := func(partition int32) records.Index { return reader.TimeIndex(partition) }
+	objects := bulk.NewReader(bulk.Options{Bucket: source.bucket, Snapshot: source.snapshot})
+	index := func(partition int32) records.Index { return objects.TimeIndex(partition) }
 	if err := reading.findSkips(ctx, source.snapshot.Topic, index); err != nil {
 		return err
 	}
@@ -180,7 +171,7 @@ func (c *Request) bucketSpans(ctx context.Context, source *bucketSource, marks *
 			return wanted, cli.NoPartition(snapshot.Topic, partition, len(snapshot.Partitions))
 		}
 	}
-	all, err := BucketBounds(ctx, source.bucket, snapshot, c.Offsets, c.Partitions)
+	all, err := reader.BucketBounds(ctx, source.bucket, snapshot, c.Offsets, c.Partitions)
 	if err != nil {
 		return wanted, err
 	}
@@ -234,42 +225,4 @@ func (b *bucketSpans) tellMissing(w io.Writer, topic string) {
 		fmt.Fprintf(w, "firn: %s partition %d: offsets %d to %d were not read: they have not been uploaded to the "+
 			"bucket yet\n", topic, missing.partition, missing.from, missing.to-1)
 	}
-}
-
-// timeLookups limits the partitions that are searched for a timestamp concurrently. Each search needs about as much
-// memory as reading one bulk.Split.
-const timeLookups = 32
-
-// BucketBounds returns the start and end offsets that the bucket holds for the given partitions, or for all if none are
-// given. It also looks up the offset of any timestamp in offsets.
-func BucketBounds(ctx context.Context, bucket *objectstore.Store, snapshot *bulk.Snapshot, offsets records.OffsetRange,
-	partitions []int32,
-) (map[int32]records.PartitionBounds, error) {
-	chosen := slices.DeleteFunc(slices.Clone(snapshot.Partitions), func(p bulk.Partition) bool {
-		return len(partitions) > 0 && !slices.Contains(partitions, p.Partition)
-	})
-	reader := bulk.NewReader(bulk.Options{Bucket: bucket, Snapshot: snapshot})
-	lookUp := func(ctx context.Context, p bulk.Partition) (bounds records.PartitionBounds, err error) {
-		bounds = records.PartitionBounds{LogStart: p.Start, End: p.End}
-		if offsets.From.Kind == records.AtTimestamp {
-			bounds.FromTime, err = reader.OffsetForTimestamp(ctx, p.Partition, max(offsets.From.Value, 0))
-		}
-		if offsets.To.Kind == records.AtTimestamp && err == nil {
-			bounds.ToTime, err = reader.OffsetForTimestamp(ctx, p.Partition, max(offsets.To.Value, 0))
-		}
-		return bounds, err
-	}
-	source, all := &bucketSource{bucket: bucket, snapshot: snapshot}, map[int32]records.PartitionBounds{}
-	for bounds, err := range limit.Ordered(ctx, limit.Window[bulk.Partition]{Items: timeLookups}, limit.Each(chosen),
-		lookUp) {
-		partition := chosen[len(all)].Partition
-		if err == nil {
-			err = offsets.FindBefore1970(&bounds, source.scan(ctx, partition))
-		}
-		if err != nil {
-			return nil, err
-		}
-		all[partition] = bounds
-	}
-	return all, nil
 }

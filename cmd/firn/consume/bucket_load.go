@@ -11,11 +11,10 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn/cmd/firn/cli"
+	"github.com/firnlog/firn/cmd/firn/reader"
 	"github.com/firnlog/firn/internal/kafka"
-	"github.com/firnlog/firn/internal/records"
 	"github.com/firnlog/firn/tiering/bulk"
 )
 
@@ -77,7 +76,7 @@ func (l *bucketLoad) left() []bulk.Range {
 
 // read reads the remaining ranges from the current snapshot.
 func (l *bucketLoad) read(ctx context.Context) error {
-	reader := bulk.NewReader(bulk.Options{Bucket: l.source.bucket, Snapshot: l.source.snapshot,
+	objects := bulk.NewReader(bulk.Options{Bucket: l.source.bucket, Snapshot: l.source.snapshot,
 		ReadCommitted: l.reading.Isolation == cli.ReadCommitted, ControlBatches: true})
 	var ranges []bulk.Range
 	for _, r := range l.left() {
@@ -86,49 +85,15 @@ func (l *bucketLoad) read(ctx context.Context) error {
 			ranges = append(ranges, bulk.Range{Partition: r.Partition, From: from, To: to})
 		}
 	}
-	return bulk.Read(ctx, reader, ranges, chunkDecoder(l.source.snapshot),
-		func(at bulk.Delivered, fetched *kgo.FetchPartition) error {
-			l.source.keepPin(ctx, l.notes)
-			return l.print(at, fetched)
-		})
+	return reader.ReadBucket(ctx, objects, l.source.snapshot, ranges, func(fetched *kgo.FetchPartition, next int64) error {
+		l.source.keepPin(ctx)
+		return l.print(fetched, next)
+	})
 }
 
-// chunkDecoder returns a function that decodes the snapshot's chunks into records.
-func chunkDecoder(snapshot *bulk.Snapshot) func(*bulk.Chunk) (*kgo.FetchPartition, error) {
-	partitions := make(map[int32]bulk.Partition)
-	for _, p := range snapshot.Partitions {
-		partitions[p.Partition] = p
-	}
-	decompressor := kgo.DefaultDecompressor()
-	return func(chunk *bulk.Chunk) (*kgo.FetchPartition, error) {
-		return decodeChunk(chunk, snapshot.Topic, partitions[chunk.Split.Partition], decompressor)
-	}
-}
-
-// recordOverhead is the approximate memory in bytes that a decoded record uses in addition to its content.
-const recordOverhead = 200
-
-// decodeChunk decodes a chunk's batches into a fetch result. Uncompressed records alias the chunk.
-func decodeChunk(chunk *bulk.Chunk, topic string, p bulk.Partition, decompressor kgo.Decompressor) (
-	*kgo.FetchPartition, error,
-) {
-	answer := kmsg.NewFetchResponseTopicPartition()
-	answer.Partition, answer.LogStartOffset, answer.HighWatermark, answer.LastStableOffset = p.Partition, p.Start, p.End,
-		p.End
-	answer.RecordBatches = chunk.Joined()
-	fetched, _ := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Offset: chunk.Split.From, Topic: topic,
-		Partition: p.Partition, KeepControlRecords: true, DisableCRCValidation: true}, &answer, decompressor, nil)
-	for _, r := range fetched.Records {
-		if chunk.Decoded += recordOverhead; r.Attrs.CompressionType() != 0 {
-			chunk.Decoded += records.Size(r)
-		}
-	}
-	return &fetched, fetched.Err
-}
-
-// print prints the records of one chunk, and updates the partition's position for --resume.
-func (l *bucketLoad) print(at bulk.Delivered, fetched *kgo.FetchPartition) error {
-	partition := at.Split.Partition
+// print prints the records before the offset end, and updates the partition's position for --resume.
+func (l *bucketLoad) print(fetched *kgo.FetchPartition, end int64) error {
+	partition := fetched.Partition
 	before, known := l.reading.left[l.topic()][partition]
 	if !known {
 		return nil
@@ -140,8 +105,8 @@ func (l *bucketLoad) print(at bulk.Delivered, fetched *kgo.FetchPartition) error
 		return err
 	}
 	after, unread := l.reading.left[l.topic()][partition]
-	if unread && l.reading.limit != 0 && at.Next > after.Start {
-		l.reading.advance(l.topic(), partition, at.Next)
+	if unread && l.reading.limit != 0 && end > after.Start {
+		l.reading.advance(l.topic(), partition, end)
 		after, unread = l.reading.left[l.topic()][partition]
 	}
 	if err := l.out.Flush(); err != nil {

@@ -113,6 +113,7 @@ func Command() *cobra.Command {
 			return cli.UsageError(cmd, err)
 		}
 		cli.NoteTimeRange(cmd.ErrOrStderr(), request.Offsets)
+		reader.LimitHeap(cmd.Context())
 		if request.Follow {
 			brokers.UnreachableTimeout = 0 // --follow waits indefinitely for the cluster
 		}
@@ -202,7 +203,11 @@ func (c *Request) check(cmd *cobra.Command, args []string) (records.Output, erro
 	if c.decoder, err = c.newDecoder(cmd, cli.IsTerminal(cmd.OutOrStdout())); err != nil {
 		return nil, err
 	}
-	return c.output(cli.HasColours(cmd.OutOrStdout()), cmd.Flags().Changed("null"))
+	output, err := c.output(cli.HasColours(cmd.OutOrStdout()), cmd.Flags().Changed("null"))
+	if err == nil && cli.IsTerminal(cmd.OutOrStdout()) {
+		output = c.forTerminal(output)
+	}
+	return output, err
 }
 
 // output validates the output flags, and returns the function that formats a record.

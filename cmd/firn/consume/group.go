@@ -113,7 +113,7 @@ func (c *Request) runAsMember(cmd *cobra.Command, brokers *cli.BrokerFlag, outpu
 	if err != nil {
 		return err
 	}
-	if m.client, err = brokers.Connect(cmd.Context(), m.options()...); err != nil {
+	if m.client, err = brokers.Connect(cmd.Context(), append(m.options(), m.reading.limitMemory()...)...); err != nil {
 		return err
 	}
 	defer m.client.Close()

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/firnlog/firn/cmd/firn/cli"
+	"github.com/firnlog/firn/cmd/firn/reader"
 	"github.com/firnlog/firn/internal/limit"
 	"github.com/firnlog/firn/internal/records"
 	"github.com/firnlog/firn/tiering/bulk"
@@ -90,17 +91,13 @@ type countedRange struct {
 // countInBucket converts -o -N to an offset range for each partition in all, by counting its records in the bucket.
 func (c *Request) countInBucket(ctx context.Context, source *bucketSource, all map[int32]records.PartitionBounds,
 ) (map[int32]countedRange, error) {
-	reader := bulk.NewReader(bulk.Options{
+	objects := bulk.NewReader(bulk.Options{
 		Bucket: source.bucket, Snapshot: source.snapshot, MemoryBytes: countingBytes,
 		ReadCommitted: c.Isolation == cli.ReadCommitted, ControlBatches: c.control,
 	})
-	decode := chunkDecoder(source.snapshot)
 	count := func(ctx context.Context, partition int32) (counted countedRange, _ error) {
 		counted.offsets, counted.err = c.Offsets.CountRecords(all[partition],
-			func(from, to int64, visit func([]*kgo.Record) error) error {
-				return bulk.Read(ctx, reader, []bulk.Range{{Partition: partition, From: from, To: to}}, decode,
-					func(_ bulk.Delivered, fetched *kgo.FetchPartition) error { return visit(fetched.Records) })
-			})
+			reader.ScanBucket(ctx, objects, source.snapshot, partition))
 		return counted, context.Cause(ctx)
 	}
 	partitions, ranges := slices.Sorted(maps.Keys(all)), make(map[int32]countedRange, len(all))

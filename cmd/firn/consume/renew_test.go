@@ -3,21 +3,27 @@ package consume
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/firnlog/firn"
+	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/cmd/firn/cli"
+	"github.com/firnlog/firn/cmd/firn/reader"
 	"github.com/firnlog/firn/internal/records"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/tiering/bulk"
+	"github.com/firnlog/firn/tiering/objectstore/open"
 )
 
 const (
@@ -81,7 +87,7 @@ func writeHistory(t *testing.T) history {
 // source reads the history without a broker, once the bucket has all of it.
 func (h history) source(t *testing.T) *bucketSource {
 	t.Helper()
-	bucket, err := openStore(t.Context(), h.store)
+	bucket, err := open.ForCommand(t.Context(), h.store)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -164,17 +170,36 @@ func TestALoadGoesOnWithANewerSnapshot(t *testing.T) {
 func (h history) testPinRenewed(t *testing.T) {
 	for _, c := range []struct {
 		lease        time.Duration
-		err          error
+		status       int
 		many         bool
 		wantWarnings int
-	}{{time.Hour, nil, false, 0}, {0, nil, true, 0}, {0, errors.New("refused"), true, 1}} {
-		source, renewals := h.source(t), 0
-		source.lease, source.extend = c.lease, func(context.Context) error { renewals++; return c.err }
-		got := load(t, source)
-		if got.err != nil || renewals == 0 || renewals > 1 != c.many ||
-			strings.Count(got.notes.String(), "failed to renew the pin") != c.wantWarnings {
-			t.Errorf("%+v: %d renewals, %v, and the notes %q", c, renewals, got.err, &got.notes)
+	}{
+		{time.Hour, http.StatusOK, false, 0}, {0, http.StatusOK, true, 0}, {0, http.StatusForbidden, true, 1},
+		{0, http.StatusNotFound, false, 1},
+	} {
+		var renewals atomic.Int64
+		broker := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if strings.HasPrefix(r.URL.Path, view.PathPins) {
+				renewals.Add(1)
+			}
+			time.Sleep(time.Millisecond) // the shortest lease
+			w.Header().Set("Content-Type", "application/json")
+			w.WriteHeader(c.status)
+			fmt.Fprint(w, `{"error":"refused"}`)
+		}))
+		server, source, warnings := cli.AddHTTPFlag(&cobra.Command{}), h.source(t), 0
+		if err := server.Set(broker.URL); err != nil {
+			t.Fatal(err)
 		}
+		source.pin = reader.Pin{
+			Held: &view.Pin{ID: "p", LeaseMs: c.lease.Milliseconds()}, Note: func(string, ...any) { warnings++ },
+			Server: func() (*cli.HTTPFlag, error) { return server, nil },
+		}
+		got := load(t, source)
+		if n := renewals.Load(); got.err != nil || n == 0 || n > 1 != c.many || warnings != c.wantWarnings {
+			t.Errorf("%+v: %d renewals, %d warnings, %v", c, n, warnings, got.err)
+		}
+		broker.Close()
 	}
 }
 

@@ -60,9 +60,9 @@ func (c *Request) run(cmd *cobra.Command, brokers *cli.BrokerFlag, output record
 	}
 	defer reading.progress.End()
 	// Fetch control records even if they are not printed: a log may end with one, and the read must reach the end.
-	client, err := brokers.Connect(cmd.Context(), kgo.ConsumePartitions(reading.Begins()), kgo.FetchMaxWait(FetchMaxWait),
-		kgo.ConsumeResetOffset(kgo.NoResetOffset()), kgo.FetchIsolationLevel(c.Isolation.Level()), kgo.KeepControlRecords(),
-		kgo.Rack(c.rack))
+	client, err := brokers.Connect(cmd.Context(), append(reading.limitMemory(), kgo.ConsumePartitions(reading.Begins()),
+		kgo.FetchMaxWait(FetchMaxWait), kgo.ConsumeResetOffset(kgo.NoResetOffset()),
+		kgo.FetchIsolationLevel(c.Isolation.Level()), kgo.KeepControlRecords(), kgo.Rack(c.rack))...)
 	if err != nil {
 		return err
 	}
@@ -109,7 +109,8 @@ type Reading struct {
 
 	skips  map[kafka.TopicPartition]skip.List // offsets outside the time window
 	stderr io.Writer
-	held   *heldWatch // nil unless --follow reads committed records
+	memory *fetchMemory // nil in benchmarks, which choose their own fetch sizes
+	held   *heldWatch   // nil unless --follow reads committed records
 
 	query   queryFlags
 	follows bool
@@ -217,7 +218,12 @@ func poll(ctx context.Context, client *cli.Session) (kgo.Fetches, error) {
 // print prints the fetched records and flushes the output. idle is true if nothing was fetched.
 func (r *Reading) print(fetches kgo.Fetches, out *bufio.Writer) (idle bool, err error) {
 	idle = true
+	defer r.memory.polled()()
 	fetches.EachPartition(func(fetched kgo.FetchTopicPartition) {
+		if errors.Is(fetched.Err, records.ErrBudgetSpent) { // the client fetches these records again
+			idle = false
+			return
+		}
 		if errors.Is(fetched.Err, kerr.InvalidRecord) && err == nil { // the usual advice for this code is for producers
 			err = fmt.Errorf("consume %s partition %d: INVALID_RECORD: the next records were corrupt before their upload; "+
 				"`firn tier verify %[1]s` lists their offsets, and -o starts after them", fetched.Topic, fetched.Partition)

@@ -126,7 +126,7 @@ func (q *queryFlags) finish(cmd *cobra.Command, err error) error {
 		return err
 	}
 	for _, note := range q.evaluator.Notes() {
-		fmt.Fprintf(cmd.ErrOrStderr(), "firn: %s\n", note)
+		warn(cmd.ErrOrStderr(), note)
 	}
 	var problems []error
 	for _, text := range q.evaluator.Problems() {
@@ -155,7 +155,7 @@ func (q *queryFlags) choose(d *decoder, record *kgo.Record) (*kgo.Record, error)
 // warn prints the selector's new notes.
 func (q *queryFlags) warn(w io.Writer) {
 	for _, note := range q.notes.Take() {
-		warn(w, cli.Printable(note))
+		warn(w, note)
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/firnlog/firn/cmd/firn/cli"
+	"github.com/firnlog/firn/cmd/firn/reader"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/limit"
 	"github.com/firnlog/firn/internal/records"
@@ -55,7 +56,8 @@ func (r *Reading) findSkips(ctx context.Context, topic string, index func(int32)
 	}
 	spans, lookup, scope := maps.Clone(r.left[topic]), r.query.selector.Lookup(), records.Scope{}
 	partitions, i := slices.Sorted(maps.Keys(spans)), 0
-	for skips, err := range limit.Ordered(ctx, limit.Window[int32]{Items: timeLookups}, limit.Each(partitions),
+	window := limit.Window[int32]{Items: reader.TimeLookups}
+	for skips, err := range limit.Ordered(ctx, window, limit.Each(partitions),
 		func(ctx context.Context, partition int32) (records.Skips, error) {
 			skips, err := r.window.Skips(ctx, index(partition))
 			if err != nil {

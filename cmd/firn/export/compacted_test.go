@@ -71,8 +71,8 @@ func TestCompactedTopicWarnsIfTheReadEndsInThePast(t *testing.T) {
 			t.Errorf("%s does not warn", line)
 		}
 	}
-	if r, _ := c.reader("-o :1"); r.CompactionWarning(records.Window{}) == "" {
-		t.Error("a Reader does not warn")
+	if r, _ := c.source("-o :1"); r.CompactionWarning(records.Window{}) == "" {
+		t.Error("a Source does not warn")
 	}
 	// The bucket has the new policy from the next checkpoint on.
 	for deadline := time.Now().Add(time.Minute); !c.warnsOfCompaction("consume t " + alone); {

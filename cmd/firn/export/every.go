@@ -17,7 +17,7 @@ func (s *session) exportEvery() error {
 	err := export.Every(ctx, s.flags.every, func() (err error) {
 		var done *result
 		if !first {
-			err = s.reopenTopic()
+			err = s.openTopic(s.in.Topic)
 		}
 		if err == nil {
 			done, err = s.exportAll()

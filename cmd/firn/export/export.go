@@ -43,7 +43,7 @@ func Command() *cobra.Command {
 		Args: cli.Takes(cobra.ExactArgs(1)),
 	}
 	f := newFlags(cmd)
-	f.addSourceFlags()
+	f.AddStoreFlags()
 	f.addPlanFlags()
 	f.addWorkFlags()
 	cmd.Flags().DurationVar(&f.every, "every", 0,
@@ -66,12 +66,12 @@ func Command() *cobra.Command {
 // with problems such as gaps, or if table maintenance failed. After any other error, the result is nil.
 func (s *session) exportAll() (*result, error) {
 	all, err := s.All(s.ctx, s, s.request())
-	done := s.newResult(s.topic)
+	done := s.newResult(s.in.Topic)
 	done.Add(all.Totals)
 	done.layout, done.Diverged, done.Unverified, done.Waiting = all.Layout, all.Diverged, all.Unverified, all.Waiting
 	s.noteMisfits(done)
 	s.countUnmatched(done)
-	done.countReads(&s.source)
+	done.countReads(&s.in.Batches)
 	if err == nil {
 		return done, done.problems()
 	}

@@ -11,7 +11,6 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/firnlog/firn/cmd/firn/cli"
-	"github.com/firnlog/firn/cmd/firn/consume"
 	"github.com/firnlog/firn/internal/storeurl"
 	"github.com/firnlog/firn/table/export"
 	"github.com/firnlog/firn/tiering/objectstore/open"
@@ -25,7 +24,7 @@ func (s *session) textFormat() string {
 	}
 	switch strings.ToLower(path.Ext(s.destination.url.Path)) {
 	case ".csv":
-		return consume.FormatCSV
+		return "csv"
 	case ".json", ".jsonl", ".ndjson":
 		return cli.FormatJSON
 	}
@@ -75,12 +74,12 @@ func (f *flags) consumeCommand(topic, format string) string {
 	names := []string{"brokers", "command-config", "profile", "offset", "partitions", "since", "until", "max-lateness"}
 	names = append(names, "where")
 	// A valid URL has no credentials. With a broker, `consume --from-bucket` would omit the newest records.
-	if _, err := storeurl.Parse(f.store); err == nil && f.noBroker {
+	if _, err := storeurl.Parse(f.Store); err == nil && f.NoBroker {
 		words, names = append(words, "--no-broker"), append(names, "from-bucket", "cluster")
 	}
 	if f.layout.Schema == export.SchemaRegistry {
 		words = append(words, "--decode")
-		if !strings.Contains(f.registry.URL, "@") { // it would print the password
+		if !strings.Contains(f.Registry.URL, "@") { // it would print the password
 			names = append(names, "registry")
 		}
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/firnlog/firn/cmd/firn/cli"
-	"github.com/firnlog/firn/cmd/firn/consume"
+	"github.com/firnlog/firn/cmd/firn/reader"
 	"github.com/firnlog/firn/internal/records"
 	"github.com/firnlog/firn/table/columns"
 	"github.com/firnlog/firn/table/export"
@@ -27,14 +27,8 @@ const (
 
 // flags holds the flags of all export commands. Each command registers only the ones it needs.
 type flags struct {
-	cmd     *cobra.Command
-	brokers *cli.BrokerFlag
-	server  *cli.HTTPFlag
-
-	store                 string
-	noBroker, fromBrokers bool
-	cluster               string
-	registry              *cli.RegistryFlag
+	cmd *cobra.Command
+	*reader.SourceFlags
 
 	to           string
 	iceberg      bool
@@ -42,14 +36,10 @@ type flags struct {
 	table        string
 	earlierTopic string
 	every        time.Duration
-	offset       string
-	offsets      records.OffsetRange
 	window       cli.WindowFlags
-	partitions   []int32
 	layout       export.Layout
 	text, binary bool
 	splitBytes   cli.BytesFlag
-	lease        time.Duration
 
 	splits   *export.SplitRange // set only for `export run`
 	jobs     int
@@ -61,36 +51,7 @@ type flags struct {
 }
 
 func newFlags(cmd *cobra.Command) *flags {
-	f := &flags{cmd: cmd, brokers: cli.AddBrokerFlag(cmd), server: cli.AddHTTPFlag(cmd)}
-	// Show no default in the help, because the address is discovered through the brokers.
-	cmd.Flags().Lookup("http").DefValue = ""
-	return f
-}
-
-func (f *flags) addSourceFlags() {
-	f.registry = cli.AddRegistryFlag(f.cmd)
-	set := f.cmd.Flags()
-	set.StringVar(&f.store, "from-bucket", "",
-		"read remote segments from the object store at this `URL` (without a URL: the broker's), and fail if it cannot "+
-			"be opened")
-	set.Lookup("from-bucket").NoOptDefVal = consume.StoreOfBroker
-	set.BoolVar(&f.fromBrokers, "from-brokers", false, "read everything through the Kafka protocol")
-	set.BoolVar(&f.noBroker, "no-broker", false, "from-bucket: do not contact a broker, and read only uploaded records")
-	set.StringVar(&f.cluster, "cluster", "",
-		"no-broker: cluster `ID`, as in the bucket's keys (default the only cluster that no restore has taken over)")
-	// Because the value of --from-bucket is optional, pflag treats the URL in `--from-bucket URL` as an argument.
-	check := f.cmd.Args
-	f.cmd.Args = func(cmd *cobra.Command, args []string) error {
-		if f.store == consume.StoreOfBroker && len(args) == 2 {
-			if !cli.IsURL(args[1]) {
-				args[0], args[1] = args[1], args[0]
-			}
-			if cli.IsURL(args[1]) {
-				f.store, args = args[1], args[:1]
-			}
-		}
-		return check(cmd, args)
-	}
+	return &flags{cmd: cmd, SourceFlags: reader.NewSourceFlags(cmd)}
 }
 
 func (f *flags) addPlanFlags() {
@@ -102,8 +63,8 @@ func (f *flags) addPlanFlags() {
 	set.StringVar(&f.table, "table", "", "catalog: the table's `NAMESPACE.TABLE`; both are created if missing")
 	set.StringVar(&f.earlierTopic, "continue-after", "",
 		"continue an Iceberg table although its topic was recreated; `ID` is the earlier topic's, as the error shows it")
-	set.StringVarP(&f.offset, "offset", "o", "start", records.OffsetRangeHelp+". FROM applies only to the first run")
-	set.Int32SliceVarP(&f.partitions, "partitions", "p", nil, "export only these partitions")
+	set.StringVarP(&f.Offset, "offset", "o", "start", records.OffsetRangeHelp+". FROM applies only to the first run")
+	set.Int32SliceVarP(&f.Partitions, "partitions", "p", nil, "export only these partitions")
 	f.window.Add(set)
 	set.StringVar(&f.layout.Where, "where", "", cli.WhereHelp+"; the table remembers it")
 	f.addSkipFlag()
@@ -111,13 +72,8 @@ func (f *flags) addPlanFlags() {
 	set.BoolVar(&f.text, "text", false, "the same as --bytes text")
 	set.BoolVar(&f.binary, "binary", false, "the same as --bytes binary")
 	set.Var(&f.splitBytes, "split-size", "size of a split, as stored in the log (default up to 256MiB)")
-	f.addLeaseFlag()
-	f.cmd.ValidArgsFunction = cli.CompleteTopics(f.brokers, 1)
-}
-
-func (f *flags) addLeaseFlag() {
-	f.cmd.Flags().DurationVar(&f.lease, "lease", consume.DefaultPinLease,
-		"how long the objects to read stay pinned without progress; finishing releases them")
+	f.AddLeaseFlag()
+	f.cmd.ValidArgsFunction = cli.CompleteTopics(f.Brokers, 1)
 }
 
 func (f *flags) addWorkFlags() {
@@ -144,21 +100,10 @@ func (f *flags) changed(name string) bool { return f.cmd.Flags().Changed(name) }
 
 // check rejects invalid or conflicting flags, and sets the default of --jobs.
 func (f *flags) check() error {
+	if err := f.Check(); err != nil {
+		return err
+	}
 	switch {
-	case f.changed("from-bucket") && f.store == "":
-		return errors.New("--from-bucket is empty: specify the URL of the object store, or the flag without a value")
-	case f.changed("registry") && f.registry.URL == "":
-		return errors.New("--registry is empty: specify the URL of the schema registry")
-	case f.fromBrokers && f.store != "":
-		return errors.New("--from-brokers and --from-bucket are mutually exclusive")
-	case f.cluster != "" && !f.noBroker:
-		return errors.New("--cluster requires --no-broker: a broker knows its cluster id")
-	case f.noBroker && (f.store == "" || f.store == consume.StoreOfBroker):
-		return errors.New("--no-broker requires the object store: --from-bucket URL")
-	case f.noBroker && slices.ContainsFunc([]string{"brokers", "http", "lease"}, f.changed):
-		return errors.New("--no-broker cannot be combined with --brokers, --http or --lease")
-	case f.changed("lease") && f.lease <= 0:
-		return errors.New("--lease must be positive")
 	case f.changed("jobs") && (f.jobs < 1 || f.jobs > maxJobs):
 		return fmt.Errorf("--jobs must be between 1 and %d", maxJobs)
 	case f.jobs == 0:
@@ -200,9 +145,9 @@ func (f *flags) setSelection() (err error) {
 	if f.layout.Window, err = f.window.Window(time.Now(), f.cmd.ErrOrStderr()); err != nil {
 		return err
 	}
-	f.offsets, err = records.ParseOffsetRange(f.offset, time.Now())
+	f.Offsets, err = records.ParseOffsetRange(f.Offset, time.Now())
 	if f.every == 0 && !f.layout.Upserts() { // the note advises --until
-		cli.NoteTimeRange(f.cmd.ErrOrStderr(), f.offsets)
+		cli.NoteTimeRange(f.cmd.ErrOrStderr(), f.Offsets)
 	}
 	return err
 }

@@ -2,6 +2,7 @@ package export
 
 import (
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -10,20 +11,22 @@ import (
 
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/cmd/firn/cli"
-	"github.com/firnlog/firn/internal/records"
+	"github.com/firnlog/firn/cmd/firn/reader"
 )
 
-// reader opens a Reader for the topic t. What it prints goes to notes.
-func (c *cluster) reader(flags string) (r *Reader, notes *strings.Builder) {
+// source opens a reader.Source for the topic t. What it notes goes to notes.
+func (c *cluster) source(line string) (r *reader.Source, notes *strings.Builder) {
 	c.t.Helper()
 	cmd, notes := &cobra.Command{}, &strings.Builder{}
 	cmd.SetContext(c.t.Context())
-	cmd.SetErr(notes)
-	source := AddSourceFlags(cmd)
-	must(c.t, cmd.ParseFlags(strings.Fields(flags)))
-	r, err := source.Open("t", 0)
-	must(c.t, err)
+	f := newFlags(cmd)
+	f.AddStoreFlags()
+	f.addPlanFlags()
+	must(c.t, cmd.ParseFlags(strings.Fields(line)))
+	must(c.t, f.setSelection())
+	r = f.NewSource(func(format string, args ...any) { fmt.Fprintf(notes, format, args...) })
 	c.t.Cleanup(r.Close)
+	must(c.t, r.Open("t"))
 	return r, notes
 }
 
@@ -64,25 +67,27 @@ func TestReaderRenewsItsPinAndReplacesAnExpiredOne(t *testing.T) {
 	c.produce(c.client, old, "a")
 	c.produce(c.client, 0, "live")
 	c.awaitUpload(0)
-	r, notes := c.reader("--lease 1h")
-	must(t, r.RenewPin())
+	r, notes := c.source("--lease 1h")
+	must(t, r.Pin.Renew(r.Ctx))
 	for range 2 {
-		must(t, r.Prepare(records.Window{}, map[int32]int64{0: 0}))
+		r.Pin.Release(r.Ctx)
+		must(t, r.TakePin(map[int32]int64{0: 0}))
 	}
 	c.agePin()
-	must(t, r.RenewPin())
+	must(t, r.Pin.Renew(r.Ctx))
 	c.checkLease(time.Minute)
-	r.session.renewAt = time.Now()
-	must(t, r.RenewPin())
+	r.Pin.RenewAt = time.Now()
+	must(t, r.Pin.Renew(r.Ctx))
 	c.checkLease(time.Hour)
 
 	c.removePin()
-	r.session.renewAt = time.Now()
-	if err := r.RenewPin(); !errors.Is(err, ErrPinExpired) {
+	r.Pin.RenewAt = time.Now()
+	if err := r.Pin.Renew(r.Ctx); !errors.Is(err, reader.ErrPinExpired) {
 		t.Errorf("renewing a removed pin: %v", err)
 	}
-	must(t, r.Prepare(records.Window{}, map[int32]int64{0: 0}))
-	must(t, r.RenewPin())
+	r.Pin.Release(r.Ctx)
+	must(t, r.TakePin(map[int32]int64{0: 0}))
+	must(t, r.Pin.Renew(r.Ctx))
 	c.checkLease(time.Hour)
 	if notes.Len() > 0 {
 		t.Errorf("unexpected warnings: %s", notes)

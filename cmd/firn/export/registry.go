@@ -12,15 +12,15 @@ import (
 // built-in registry, where the same ids identify different schemas.
 func (s *session) schemas(ctx context.Context, layout export.Layout) (schema.Source, error) {
 	switch {
-	case s.flags.registry.Named():
+	case s.flags.Registry.Named():
 	case layout.NamedRegistry:
 		return nil, errors.New("this export has used a registry's URL, and does not store it: add --registry URL")
-	case s.flags.noBroker:
+	case s.flags.NoBroker:
 		return nil, errors.New("--no-broker cannot find the cluster's schema registry: add --registry URL")
 	}
-	client, err := s.flags.registry.Open(ctx, s.client)
+	client, err := s.flags.Registry.Open(ctx, s.in.Client)
 	if err != nil {
 		return nil, err
 	}
-	return client.ForTopic(s.topic), nil
+	return client.ForTopic(s.in.Topic), nil
 }

@@ -33,7 +33,7 @@ func runCommand() *cobra.Command {
 		Args: cli.Takes(cobra.ExactArgs(1)),
 	}
 	f := newFlags(cmd)
-	f.addSourceFlags()
+	f.AddStoreFlags()
 	f.addWorkFlags()
 	split := cmd.Flags().Int("split", 0, "split number, starting at 0")
 	splits := cmd.Flags().String("splits", "", "`range` of splits: FROM:TO with TO excluded, FROM: for all from FROM on, "+
@@ -100,7 +100,7 @@ func (s *session) runSplits(plan *export.Plan, committed bool) (*result, error) 
 	done.Add(totals)
 	done.layout, done.split = plan.Layout, true
 	s.noteMisfits(done)
-	done.countReads(&s.source)
+	done.countReads(&s.in.Batches)
 	if s.countUnmatched(done); done.Skipped > 0 { // the commit does not learn of them
 		return done, cli.Partial(done.skippedError())
 	}
@@ -136,7 +136,7 @@ func (s *session) commit(plan *export.Plan, giveUp bool) (*result, error) {
 	if giveUp {
 		commit = s.Destination().GiveUp
 	}
-	if _, err := s.Work().Pin(s.ctx, plan, &s.pin); err != nil {
+	if _, err := s.Work().Pin(s.ctx, plan, &s.in.Pin.Held); err != nil {
 		return nil, err
 	}
 	totals, err := commit(s.ctx, plan)
@@ -168,7 +168,8 @@ func (f *flags) withPlan(name string, do step) (*result, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &session{flags: f, ctx: f.cmd.Context(), compactionChecked: true} // `firn export plan` has warned
+	s := f.newSession()
+	s.compactionChecked = true // `firn export plan` has warned
 	defer s.close()
 	if s.destination, err = parseDestination(named.To, named.Catalog, named.Table); err != nil {
 		return nil, err

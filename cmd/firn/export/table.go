@@ -79,10 +79,11 @@ func (s *session) openTable() (err error) {
 func (s *session) ask(ctx context.Context, path string, into any) error {
 	ctx, cancel := context.WithTimeout(ctx, httpTimeout)
 	defer cancel()
-	if err := s.findListener(); err != nil {
+	server, err := s.in.Server()
+	if err != nil {
 		return err
 	}
-	return s.flags.server.Get(ctx, path, into)
+	return server.Get(ctx, path, into)
 }
 
 // checkOwner returns an error if the cluster must not write to the Iceberg table: a restored cluster has taken over its
@@ -90,12 +91,12 @@ func (s *session) ask(ctx context.Context, path string, into any) error {
 // Otherwise it asks for the cluster's health, and skips the check if that is unavailable. Even then, the leader epochs
 // stored in the table fence the old cluster once its successor has written to the table.
 func (s *session) checkOwner(ctx context.Context) error {
-	if s.Table == nil || s.clusterID == (kafka.UUID{}) {
+	if s.Table == nil || s.in.ClusterID == (kafka.UUID{}) {
 		return nil
 	}
-	if s.client == nil {
-		owner, err := checkpoint.Owner(ctx, s.bucket, s.clusterID)
-		if err == nil && owner != s.clusterID {
+	if s.in.Client == nil {
+		owner, err := checkpoint.Owner(ctx, s.in.Bucket, s.in.ClusterID)
+		if err == nil && owner != s.in.ClusterID {
 			err = export.ErrSuperseded
 		}
 		return err

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/firnlog/firn/cmd/firn/cli"
+	"github.com/firnlog/firn/cmd/firn/reader"
 	"github.com/firnlog/firn/internal/human"
 	"github.com/firnlog/firn/internal/where"
 )
@@ -19,10 +20,7 @@ func (f *flags) checkWhere() error {
 	if !f.changed("where") {
 		return nil
 	}
-	if err := where.New(where.Options{}).SetExpression(f.layout.Where); err != nil {
-		return fmt.Errorf("--where: %w", err)
-	}
-	return nil
+	return reader.CheckWhere(f.layout.Where)
 }
 
 // countUnmatched reports the records for which --where has had no result since the last call.

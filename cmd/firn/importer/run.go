@@ -247,5 +247,5 @@ func (j *job) noteOnce(text string) {
 
 func (j *job) note(text string) {
 	j.progress.End()
-	fmt.Fprintf(j.messages, "firn: %s\n", text)
+	fmt.Fprintf(j.messages, "firn: %s\n", cli.PrintableLines(text))
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/firnlog/firn/internal/records"
-	"github.com/firnlog/firn/table/export"
+	"github.com/firnlog/firn/table/source"
 )
 
 // A chunk ends when it reaches any of these limits.
@@ -22,7 +22,7 @@ type chunk struct {
 	span int
 	next int64
 	// Offsets of that span that the source has deleted, which follow the records and end at next; nil if none.
-	deleted *export.GapError
+	deleted *source.GapError
 
 	data    []byte
 	headers []kgo.RecordHeader

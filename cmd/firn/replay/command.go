@@ -3,32 +3,28 @@ package replay
 import (
 	"errors"
 	"io"
-	"os"
-	"runtime/debug"
 	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"github.com/firnlog/firn/cmd/firn/cli"
-	"github.com/firnlog/firn/cmd/firn/export"
 	"github.com/firnlog/firn/cmd/firn/produce"
 	"github.com/firnlog/firn/cmd/firn/reader"
 	"github.com/firnlog/firn/cmd/firn/topic"
+	"github.com/firnlog/firn/internal/records"
 )
-
-// heapBytes is the Go runtime's soft memory limit, chosen to keep the process within 256 MiB.
-const heapBytes = 170 << 20
 
 const defaultLead = 5 * time.Minute
 
 // request holds the flags of `firn replay`.
 type request struct {
 	cmd     *cobra.Command
-	from    *export.SourceFlags
+	from    *reader.SourceFlags
 	filters reader.FilterFlags
 
 	skipWhereErrors bool
+	scratchDir      string
 
 	to       string
 	cluster  *cli.TargetFlags
@@ -78,22 +74,26 @@ func Command() *cobra.Command {
 			"  firn replay orders --to copy --create --filter-header type=refund --dry-run",
 		Args: cli.Takes(cobra.ExactArgs(1)),
 	}
-	r := &request{cmd: cmd, from: export.AddSourceFlags(cmd), cluster: cli.AddTargetFlags(cmd)}
+	r := &request{cmd: cmd, from: reader.NewSourceFlags(cmd), cluster: cli.AddTargetFlags(cmd)}
 	r.addFlags(cmd.Flags())
 	return cli.PrintResult(cmd, func(cmd *cobra.Command, args []string) (*replayed, error) {
 		j := &job{request: r, began: time.Now()}
 		if err := j.settle(); err != nil {
 			return nil, cli.UsageError(cmd, err)
 		}
-		if cli.HasOwnProcess(cmd.Context()) && os.Getenv("GOMEMLIMIT") == "" {
-			debug.SetMemoryLimit(heapBytes)
-		}
+		reader.LimitHeap(cmd.Context())
 		result, err := j.run(args[0])
 		return result, j.reportWhere(err)
 	})
 }
 
 func (r *request) addFlags(flags *pflag.FlagSet) {
+	r.from.AddStoreFlags()
+	r.from.AddLeaseFlag()
+	r.cmd.ValidArgsFunction = cli.CompleteTopics(r.from.Brokers, 1)
+	flags.StringVar(&r.scratchDir, "scratch", "", "`DIR` for temporary files (default $TMPDIR)")
+	flags.StringVarP(&r.from.Offset, "offset", "o", "start", records.OffsetRangeHelp)
+	flags.Int32SliceVarP(&r.from.Partitions, "partitions", "p", nil, "read only these partitions")
 	r.filters.Add(r.cmd, "filter the JSON form of data with a schema: all, key, value, none, or auto (where it can be "+
 		"decoded)")
 	flags.BoolVar(&r.skipWhereErrors, "skip-where-errors", false, cli.SkipWhereErrorsHelp)

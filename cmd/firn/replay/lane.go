@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/firnlog/firn/broker/record"
-	"github.com/firnlog/firn/table/export"
+	"github.com/firnlog/firn/table/source"
 	"github.com/firnlog/firn/table/spill"
 )
 
@@ -174,7 +174,7 @@ func (r *refill) queue(h head) error {
 }
 
 // finish queues how far the refill got, so that unselected records also advance the partition's time and position.
-func (r *refill) finish(gap *export.GapError) error {
+func (r *refill) finish(gap *source.GapError) error {
 	unread := r.lane.unread
 	// The last records wait for the next refill to show what follows them, unless they are most of this one.
 	keep := min(lookaheadRecords, r.records/2)

@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/firnlog/firn/table/export"
+	"github.com/firnlog/firn/table/source"
 	"github.com/firnlog/firn/table/spill"
 )
 
@@ -190,7 +190,7 @@ func (m *merge) take(l *lane) error {
 	switch c.span, c.next = l.index, h.next; h.kind {
 	case headSkipped:
 	case headDeleted:
-		c.deleted = &export.GapError{Range: export.Range{Partition: l.partition, From: h.from, To: h.next}}
+		c.deleted = &source.GapError{Range: source.Range{Partition: l.partition, From: h.from, To: h.next}}
 	case headRecord:
 		entry, err := m.reader.Next(l.bodies)
 		if err != nil {

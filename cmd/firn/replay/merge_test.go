@@ -15,17 +15,17 @@ import (
 
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/broker/record/selector"
-	command "github.com/firnlog/firn/cmd/firn/export"
+	"github.com/firnlog/firn/cmd/firn/reader"
 	"github.com/firnlog/firn/internal/records"
 	"github.com/firnlog/firn/internal/vfs"
-	"github.com/firnlog/firn/table/export"
+	"github.com/firnlog/firn/table/source"
 )
 
 const someTime = 1_700_000_000_000
 
 // history is a source in memory, with one record in each batch.
 type history struct {
-	export.Source
+	source.Log
 	partitions [][]kgo.Record
 	starts     map[int32]int64
 	reads      atomic.Int64
@@ -51,10 +51,10 @@ func (h *history) add(partition int, r kgo.Record) {
 	h.partitions[partition] = append(h.partitions[partition], r)
 }
 
-func (h *history) Read(_ context.Context, wanted export.Reading, visit func(record.Batch) error) error {
+func (h *history) Read(_ context.Context, wanted source.Reading, visit func(record.Batch) error) error {
 	h.reads.Add(1)
 	if start := h.starts[wanted.Partition]; wanted.From < start {
-		return &export.GapError{Range: export.Range{Partition: wanted.Partition, From: wanted.From, To: start}}
+		return &source.GapError{Range: source.Range{Partition: wanted.Partition, From: wanted.From, To: start}}
 	}
 	all := h.partitions[wanted.Partition]
 	for offset := wanted.From; offset < min(wanted.To, int64(len(all))); offset++ {
@@ -99,7 +99,7 @@ func (m measuredFile) WriteAt(data []byte, position int64) (int, error) {
 type mergeResult struct {
 	records      []kgo.Record
 	dues         []int64
-	deleted      []export.Range
+	deleted      []source.Range
 	scratchBytes atomic.Int64
 }
 
@@ -108,7 +108,7 @@ type mergeResult struct {
 func (h *history) merge(t *testing.T, filter records.Filter, bytes int64) *mergeResult {
 	t.Helper()
 	j := &job{
-		request: &request{lead: defaultLead}, source: &command.Reader{Source: h, Ctx: t.Context()}, filter: selector.Criteria{Filter: filter},
+		request: &request{lead: defaultLead}, source: &reader.Source{Log: h, Ctx: t.Context()}, filter: selector.Criteria{Filter: filter},
 		began: time.UnixMilli(2 * someTime),
 	}
 	for partition, all := range h.partitions {
@@ -172,7 +172,7 @@ func TestMergeReportsDeletedOffsets(t *testing.T) {
 	h := timed([]int64{1, 3, 5}, []int64{2, 4})
 	h.starts = map[int32]int64{0: 2}
 	got := h.merge(t, records.Filter{}, 1<<20)
-	if want := []export.Range{{Partition: 0, From: 0, To: 2}}; got.keys() != "2 4 5" || !slices.Equal(got.deleted, want) {
+	if want := []source.Range{{Partition: 0, From: 0, To: 2}}; got.keys() != "2 4 5" || !slices.Equal(got.deleted, want) {
 		t.Errorf("got %s without %v", got.keys(), got.deleted)
 	}
 }

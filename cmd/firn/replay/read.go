@@ -10,7 +10,7 @@ import (
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/broker/record/selector"
 	"github.com/firnlog/firn/internal/where"
-	"github.com/firnlog/firn/table/export"
+	"github.com/firnlog/firn/table/source"
 )
 
 // recordReader reads the records of a span, and advances the span's next offset.
@@ -24,12 +24,12 @@ type recordReader struct {
 }
 
 // read visits the batches up to an offset. If it meets offsets that the source has deleted, it skips and returns them.
-func (r *recordReader) read(ctx context.Context, to int64, visit func(record.Batch) error) (*export.GapError, error) {
+func (r *recordReader) read(ctx context.Context, to int64, visit func(record.Batch) error) (*source.GapError, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	err := r.source.Read(ctx, export.Reading{Range: export.Range{Partition: r.partition, From: r.next, To: to}}, visit)
-	if gap, deleted := errors.AsType[*export.GapError](err); deleted {
+	err := r.source.Read(ctx, source.Reading{Range: source.Range{Partition: r.partition, From: r.next, To: to}}, visit)
+	if gap, deleted := errors.AsType[*source.GapError](err); deleted {
 		gap.To = min(gap.To, r.end)
 		r.next = gap.To
 		return gap, nil

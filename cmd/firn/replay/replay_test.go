@@ -18,6 +18,8 @@ import (
 	"github.com/firnlog/firn"
 	"github.com/firnlog/firn/cmd/firn/cli"
 	"github.com/firnlog/firn/cmd/firn/consume"
+	"github.com/firnlog/firn/cmd/firn/export"
+	"github.com/firnlog/firn/cmd/firn/importer"
 	"github.com/firnlog/firn/cmd/firn/produce"
 	"github.com/firnlog/firn/cmd/firn/schemas"
 	"github.com/firnlog/firn/cmd/firn/topic"
@@ -46,7 +48,8 @@ func (s *site) must(err error) {
 func (s *site) run(ctx context.Context, line string) (out, said string, status int) {
 	var stdout, stderr bytes.Buffer
 	root := &cobra.Command{Use: "firn", SilenceErrors: true, SilenceUsage: true}
-	root.AddCommand(Command(), topic.Command(), consume.Command(), produce.Command(), schemas.Command())
+	root.AddCommand(Command(), topic.Command(), consume.Command(), produce.Command(), schemas.Command(),
+		export.Command(), importer.Command())
 	if !strings.Contains(line, "--no-broker") {
 		line += " -b " + s.node.Addr()
 	}

@@ -11,8 +11,8 @@ import (
 
 	"github.com/firnlog/firn/broker/record/selector"
 	"github.com/firnlog/firn/cmd/firn/cli"
-	"github.com/firnlog/firn/cmd/firn/export"
 	"github.com/firnlog/firn/cmd/firn/importer"
+	"github.com/firnlog/firn/cmd/firn/reader"
 	"github.com/firnlog/firn/internal/human"
 	"github.com/firnlog/firn/internal/records"
 	"github.com/firnlog/firn/internal/schema"
@@ -31,7 +31,7 @@ type job struct {
 	round     int             // of the plan that this run has made, or -1
 	logStarts map[int32]int64 // of the source, when this run made that plan
 
-	source   *export.Reader
+	source   *reader.Source
 	target   *importer.Target
 	byKey    kgo.TopicPartitioner
 	schemas  schema.Comparison
@@ -83,10 +83,10 @@ func (r *replayed) WriteText(w io.Writer) error {
 func (j *job) run(topic string) (_ *replayed, err error) {
 	j.window, j.round = j.filter.Window, -1
 	j.result, j.schemas = replayed{Topic: topic, To: j.to, DryRun: j.dryRun, Notes: []string{}}, j.compareSchemas()
-	if j.source, err = j.from.Open(topic, j.sending.Timeout); err != nil {
+	if err = j.openSource(topic); err != nil {
 		return nil, err
 	}
-	defer j.source.Close()
+	defer j.closeSource()
 	if err = j.prepareDecoding(); err == nil && j.paceGroup != "" {
 		if j.follower, err = j.follow(); err == nil {
 			defer j.follower.client.Close()
@@ -282,7 +282,7 @@ func (j *job) note(text string) {
 // say prints a message about the progress.
 func (j *job) say(text string) {
 	j.progress.End()
-	fmt.Fprintf(j.cmd.ErrOrStderr(), "firn: %s\n", text)
+	fmt.Fprintf(j.cmd.ErrOrStderr(), "firn: %s\n", cli.PrintableLines(text))
 }
 
 // noteRisks warns, before the first record is sent, of what may surprise the user.

@@ -18,7 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/firnlog/firn/cmd/firn/cli"
-	exportcmd "github.com/firnlog/firn/cmd/firn/export"
+	"github.com/firnlog/firn/cmd/firn/reader"
 	"github.com/firnlog/firn/internal/records"
 )
 
@@ -27,7 +27,7 @@ func (s *site) jobAt(now time.Time, flags string) *job {
 	cmd := &cobra.Command{Use: "replay"}
 	cmd.SetContext(s.Context())
 	cmd.SetErr(io.Discard)
-	j := &job{request: &request{cmd: cmd, from: exportcmd.AddSourceFlags(cmd), cluster: cli.AddTargetFlags(cmd)}, began: now}
+	j := &job{request: &request{cmd: cmd, from: reader.NewSourceFlags(cmd), cluster: cli.AddTargetFlags(cmd)}, began: now}
 	j.addFlags(cmd.Flags())
 	s.must(cmd.ParseFlags(strings.Fields(flags + " --ignore-schemas -b " + s.node.Addr())))
 	s.must(j.settle())
@@ -176,10 +176,10 @@ func TestScheduledReplayCopiesOffsetsThatTheSourceHasReused(t *testing.T) {
 	s.firn("replay t --to u --since -1h", 0, "replayed 10 records")
 	j := s.jobAt(time.Now(), "--to u --since -1h")
 	var err error
-	j.source, err = j.from.Open("t", 0)
+	err = j.openSource("t")
 	s.must(err)
-	defer j.source.Close()
-	j.source.Lineage = truncated{j.source.Source, j.source.Lineage, 4}
+	defer j.closeSource()
+	j.source.Lineage = truncated{j.source.Log, j.source.Lineage, 4}
 	last := plan{Spans: []span{{0, 0, 10, 10, 0}}}
 	next := plan{Spans: []span{{0, 0, 0, 12, 1}}}
 	s.must(j.dropLostEnds(last.Spans))

@@ -1,7 +1,9 @@
 package replay
 
 import (
+	"cmp"
 	"fmt"
+	"os"
 
 	"github.com/firnlog/firn/internal/human"
 	"github.com/firnlog/firn/internal/vfs"
@@ -29,7 +31,7 @@ func (j *job) findScratch() (*scratch, error) {
 	if !j.merges() || partitions == 0 || partitions == 1 && !required {
 		return nil, nil
 	}
-	found, warning, err := scratchIn(vfs.OS(), j.source.ScratchDir(), partitions)
+	found, warning, err := scratchIn(vfs.OS(), cmp.Or(j.scratchDir, os.TempDir()), partitions)
 	switch {
 	case err != nil && required:
 		return nil, fmt.Errorf(needsScratch, err)
@@ -49,7 +51,7 @@ func (j *job) checkScratchDir() error {
 	if !j.inOrder && !j.paced() {
 		return nil
 	}
-	if _, _, err := scratchIn(vfs.OS(), j.source.ScratchDir(), 1); err != nil {
+	if _, _, err := scratchIn(vfs.OS(), cmp.Or(j.scratchDir, os.TempDir()), 1); err != nil {
 		return fmt.Errorf(needsScratch, err)
 	}
 	return nil

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"time"
 
-	"github.com/firnlog/firn/cmd/firn/export"
 	"github.com/firnlog/firn/cmd/firn/importer"
+	"github.com/firnlog/firn/cmd/firn/reader"
 	"github.com/firnlog/firn/internal/limit"
 	"github.com/firnlog/firn/internal/records"
 )
@@ -97,10 +97,10 @@ func (s *sender) send(writer *importer.Writer) error {
 	s.pace.restart(writer.Ends())
 	// A wait for the group does not renew the pin, which blocks erasures. So the pin expires after --lease without
 	// progress. Erasures may then have changed what was read ahead, so that is read again.
-	tick := func() error { return cmp.Or(s.tick(), s.source.RenewPin()) }
+	tick := func() error { return cmp.Or(s.tick(), s.source.Pin.Renew(s.source.Ctx)) }
 	err := s.commit(false)
 	for err == nil {
-		if err = s.Run(s.take, tick); !errors.Is(err, export.ErrPinExpired) {
+		if err = s.Run(s.take, tick); !errors.Is(err, reader.ErrPinExpired) {
 			break
 		}
 		if err = s.commit(false); err == nil {

@@ -2,14 +2,47 @@ package replay
 
 import (
 	"fmt"
+	"sync"
 	"time"
 
 	"github.com/firnlog/firn/cmd/firn/cli"
+	"github.com/firnlog/firn/cmd/firn/reader"
 	"github.com/firnlog/firn/internal/epochs"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/records"
-	"github.com/firnlog/firn/table/export"
+	"github.com/firnlog/firn/table/source"
 )
+
+// openSource sets j.source, which outlasts an outage of the producer's timeout. Unless it fails, call closeSource.
+func (j *job) openSource(topic string) (err error) {
+	from, stderr := j.from, j.cmd.ErrOrStderr()
+	if err = from.Check(); err == nil {
+		from.Offsets, err = records.ParseOffsetRange(from.Offset, time.Now())
+	}
+	if err != nil {
+		return cli.UsageError(j.cmd, err)
+	}
+	cli.NoteTimeRange(stderr, from.Offsets)
+	from.Brokers.UnreachableTimeout = max(from.Brokers.UnreachableTimeout, j.sending.Timeout)
+	var telling sync.Mutex
+	j.source = from.NewSource(func(format string, args ...any) {
+		telling.Lock()
+		defer telling.Unlock()
+		fmt.Fprintf(stderr, "firn: %s\n", fmt.Sprintf(format, args...))
+	})
+	if err = j.source.Open(topic); err == nil {
+		err = j.source.CheckPartitions()
+	}
+	if err != nil {
+		j.source.Close()
+	}
+	return err
+}
+
+func (j *job) closeSource() {
+	j.source.Pin.Release(j.source.Ctx)
+	j.source.Close()
+}
 
 // newPlan sets j.plan for a new replay, by resolving the selected partitions, offsets and times to offset ranges. If
 // the selection moves, it keeps the empty ones too, because the next run continues at their ends.
@@ -20,7 +53,8 @@ func (j *job) newPlan() error {
 	if j.source.Client == nil {
 		j.note("without a broker, the replay has only the records that are in remote segments")
 	}
-	wanted, err := j.source.Wanted(j.filter.Window)
+	j.source.Batches.Window = j.filter.Window
+	wanted, err := j.source.Wanted(reader.Resolving{CountRecords: true})
 	if err != nil {
 		return err
 	}
@@ -87,7 +121,7 @@ func (j *job) checkSource(from map[int32]int64) error {
 		if !known || kept.Covers(s.epoch, s.end) {
 			continue
 		}
-		lost := export.Range{Partition: s.partition, From: from[s.partition], To: s.end}
+		lost := source.Range{Partition: s.partition, From: from[s.partition], To: s.end}
 		// If the source lacks the epoch entirely, its log may differ anywhere, so the whole range counts as lost.
 		if kept.Epoch >= s.epoch {
 			lost.From = max(lost.From, kept.EndOffset)
@@ -102,7 +136,7 @@ func (j *job) checkSource(from map[int32]int64) error {
 
 // skip handles planned offsets that the source no longer has. With --allow-missing it reports and counts them;
 // otherwise it returns an error.
-func (j *job) skip(missing export.Range, cause string) error {
+func (j *job) skip(missing source.Range, cause string) error {
 	text := fmt.Sprintf("since the replay began, %s of topic %s were %s", missing, j.source.Topic, cause)
 	if !j.allowMissing {
 		return fmt.Errorf("%s: --allow-missing continues without them", text)
@@ -114,18 +148,20 @@ func (j *job) skip(missing export.Range, cause string) error {
 
 // prepareSource pins the records that the plan has left, and looks up the filter's key and headers in the index.
 func (j *job) prepareSource() error {
-	if err := j.source.Prepare(j.plan.Window, j.plan.pending()); err != nil {
+	j.source.Pin.Release(j.source.Ctx)
+	j.source.Batches.Window = j.plan.Window
+	if err := j.source.TakePin(j.plan.pending()); err != nil {
 		return err
 	}
-	var left []export.Range
+	var left []source.Range
 	for _, s := range j.plan.Spans {
-		left = append(left, export.Range{Partition: s.partition, From: s.next, To: s.end})
+		left = append(left, source.Range{Partition: s.partition, From: s.next, To: s.end})
 	}
 	chosen, err := j.newSelector()
 	if err != nil {
 		return err
 	}
-	scope, err := j.source.Find(chosen.Lookup(), left)
+	scope, err := j.source.Batches.Find(j.source.Ctx, chosen.Lookup(), left)
 	if note := scope.Note(); note != "" && err == nil {
 		j.say(note)
 	}

@@ -11,19 +11,19 @@ import (
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/cmd/firn/cli"
 	"github.com/firnlog/firn/internal/epochs"
-	"github.com/firnlog/firn/table/export"
+	"github.com/firnlog/firn/table/source"
 )
 
 // truncated is a source that has lost the records from end on, after a replay has made its plan.
 type truncated struct {
-	export.Source
-	export.Lineage
+	source.Log
+	source.Lineage
 	end int64
 }
 
-func (s truncated) Read(ctx context.Context, r export.Reading, visit func(record.Batch) error) error {
+func (s truncated) Read(ctx context.Context, r source.Reading, visit func(record.Batch) error) error {
 	r.To = min(r.To, s.end)
-	return s.Source.Read(ctx, r, visit)
+	return s.Log.Read(ctx, r, visit)
 }
 
 func (s truncated) EpochEnds(ctx context.Context, asked map[int32]int32) (map[int32]epochs.End, error) {
@@ -37,11 +37,11 @@ func (s truncated) EpochEnds(ctx context.Context, asked map[int32]int32) (map[in
 // replayTruncated replays the topic t as a truncated source.
 func (s *site) replayTruncated(flags string, end int64) (err error) {
 	j := s.jobAt(time.Now(), flags)
-	j.source, err = j.from.Open("t", 0)
+	err = j.openSource("t")
 	s.must(err)
-	defer j.source.Close()
-	source := truncated{j.source.Source, j.source.Lineage, end}
-	j.source.Source, j.source.Lineage = source, source
+	defer j.closeSource()
+	source := truncated{j.source.Log, j.source.Lineage, end}
+	j.source.Log, j.source.Lineage = source, source
 	s.must(j.findTarget())
 	_, err = j.replay()
 	return err

@@ -232,7 +232,7 @@ func (j *job) preview() (count, bytes int64, err error) {
 		return nil
 	}, func() error {
 		j.showProgress("checked", count, bytes, func() time.Duration { return 0 })
-		_ = j.source.RenewPin() // without the pin, the records come from the brokers
+		_ = j.source.Pin.Renew(j.source.Ctx) // without the pin, the records come from the brokers
 		return nil
 	})
 	return count, bytes, err

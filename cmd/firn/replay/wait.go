@@ -38,7 +38,7 @@ func (s *sender) awaitStep(c *chunk, first int) (end int, err error) {
 	if err := s.awaitRate(cost); err != nil {
 		return 0, err
 	}
-	if err := s.source.RenewPin(); err != nil {
+	if err := s.source.Pin.Renew(s.source.Ctx); err != nil {
 		return 0, err
 	}
 	if s.scratch != nil {

@@ -64,7 +64,7 @@ func (j *job) testWhere() error {
 		for r.next < r.end {
 			_, err := r.read(j.source.Ctx, r.end, func(batch record.Batch) error {
 				j.showProgress("sent", 0, 0, func() time.Duration { return 0 })
-				_ = j.source.RenewPin() // without the pin, the records come from the brokers
+				_ = j.source.Pin.Renew(j.source.Ctx) // without the pin, the records come from the brokers
 				return r.each(batch, visit)
 			})
 			if errors.Is(err, errTested) {

@@ -120,5 +120,5 @@ func TestWhereDoesNotMakeReplayFailAtABinaryKey(t *testing.T) {
 		kgo.KeyStringRecord("a", `{"n":1}`))
 	s.firn("consume t --key a --where n==1 --count", 0, "1\n")
 	s.firn("replay t --to u --create --key a --where n==1", 0, "replayed 1 record ")
-	s.firn("replay t --to u --key a --decode", 1, "--decode: offset 0")
+	s.firn("replay t --to u --key a --decode", 1, "the key at partition 0 offset 0: --decode")
 }

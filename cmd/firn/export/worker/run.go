@@ -11,7 +11,7 @@ import (
 
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/cluster/tables"
-	"github.com/firnlog/firn/cmd/firn/consume"
+	"github.com/firnlog/firn/cmd/firn/reader"
 	"github.com/firnlog/firn/internal/records"
 	"github.com/firnlog/firn/table/export"
 	"github.com/firnlog/firn/table/source"
@@ -113,7 +113,7 @@ func (r *run) use(ctx context.Context, document json.RawMessage) error {
 	if err := json.Unmarshal(document, &pin); err != nil {
 		return err
 	}
-	snapshot, err := consume.PinnedSnapshot(&pin)
+	snapshot, err := reader.PinnedSnapshot(&pin)
 	if err != nil {
 		return err
 	}

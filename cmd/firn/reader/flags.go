@@ -1,0 +1,96 @@
+package reader
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/firnlog/firn/cmd/firn/cli"
+	"github.com/firnlog/firn/internal/records"
+)
+
+// StoreOfBroker is the value of --from-bucket when no URL is given. It selects the object store that the broker reports
+// for the topic.
+const StoreOfBroker = "the broker's"
+
+// SourceFlags choose where a Source reads, and which offsets. A command adds only those that it needs.
+type SourceFlags struct {
+	Brokers  *cli.BrokerFlag
+	Server   *cli.HTTPFlag
+	Registry *cli.RegistryFlag
+
+	Store                 string // a URL, StoreOfBroker, or empty
+	NoBroker, FromBrokers bool
+	Cluster               string
+	Lease                 time.Duration
+
+	Offset     string
+	Offsets    records.OffsetRange // the command parses it from Offset
+	Partitions []int32
+
+	cmd *cobra.Command
+}
+
+// NewSourceFlags adds the flags that locate the cluster.
+func NewSourceFlags(cmd *cobra.Command) *SourceFlags {
+	f := &SourceFlags{cmd: cmd, Brokers: cli.AddBrokerFlag(cmd), Server: cli.AddHTTPFlag(cmd)}
+	// Show no default in the help, because the address is discovered through the brokers.
+	cmd.Flags().Lookup("http").DefValue = ""
+	return f
+}
+
+// AddStoreFlags adds the flags that choose between the bucket and the brokers, and --registry.
+func (f *SourceFlags) AddStoreFlags() {
+	f.Registry = cli.AddRegistryFlag(f.cmd)
+	set := f.cmd.Flags()
+	set.StringVar(&f.Store, "from-bucket", "",
+		"read remote segments from the object store at this `URL` (without a URL: the broker's), and fail if it cannot "+
+			"be opened")
+	set.Lookup("from-bucket").NoOptDefVal = StoreOfBroker
+	set.BoolVar(&f.FromBrokers, "from-brokers", false, "read everything through the Kafka protocol")
+	set.BoolVar(&f.NoBroker, "no-broker", false, "from-bucket: do not contact a broker, and read only uploaded records")
+	set.StringVar(&f.Cluster, "cluster", "",
+		"no-broker: cluster `ID`, as in the bucket's keys (default the only cluster that no restore has taken over)")
+	// Because the value of --from-bucket is optional, pflag treats the URL in `--from-bucket URL` as an argument.
+	check := f.cmd.Args
+	f.cmd.Args = func(cmd *cobra.Command, args []string) error {
+		if f.Store == StoreOfBroker && len(args) == 2 {
+			if !cli.IsURL(args[1]) {
+				args[0], args[1] = args[1], args[0]
+			}
+			if cli.IsURL(args[1]) {
+				f.Store, args = args[1], args[:1]
+			}
+		}
+		return check(cmd, args)
+	}
+}
+
+// AddLeaseFlag adds --lease.
+func (f *SourceFlags) AddLeaseFlag() {
+	f.cmd.Flags().DurationVar(&f.Lease, "lease", DefaultPinLease,
+		"how long the objects to read stay pinned without progress; finishing releases them")
+}
+
+// Check rejects invalid or conflicting flags.
+func (f *SourceFlags) Check() error {
+	switch {
+	case f.cmd.Flags().Changed("from-bucket") && f.Store == "":
+		return errors.New("--from-bucket is empty: specify the URL of the object store, or the flag without a value")
+	case f.cmd.Flags().Changed("registry") && f.Registry.URL == "":
+		return errors.New("--registry is empty: specify the URL of the schema registry")
+	case f.FromBrokers && f.Store != "":
+		return errors.New("--from-brokers and --from-bucket are mutually exclusive")
+	case f.Cluster != "" && !f.NoBroker:
+		return errors.New("--cluster requires --no-broker: a broker knows its cluster id")
+	case f.NoBroker && (f.Store == "" || f.Store == StoreOfBroker):
+		return errors.New("--no-broker requires the object store: --from-bucket URL")
+	case f.NoBroker && slices.ContainsFunc([]string{"brokers", "http", "lease"}, f.cmd.Flags().Changed):
+		return errors.New("--no-broker cannot be combined with --brokers, --http or --lease")
+	case f.cmd.Flags().Changed("lease") && f.Lease <= 0:
+		return errors.New("--lease must be positive")
+	}
+	return nil
+}
