@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"regexp/syntax"
 	"strings"
+	"unicode/utf8"
 
 	"cel.dev/cel-go/common/functions"
 	"cel.dev/cel-go/common/operators"
@@ -289,12 +290,42 @@ func (c *compiler) matcher(operands []term) (function, error) {
 	if err != nil {
 		return nil, err
 	}
+	word := requiredWord(parsed)
 	return func(a, _ ref.Val) ref.Val {
 		subject, isText := a.(types.String)
 		if !isText {
 			return nil
 		}
 		steps := buildSteps + size*int64(1+len(subject))/patternStepsPerStep
-		return types.Bool(c.spend(steps, 0) && compiled.MatchString(string(subject)))
+		return types.Bool(c.spend(steps, 0) && mayContain(string(subject), word) && compiled.MatchString(string(subject)))
 	}, nil
+}
+
+// requiredWord returns ASCII text in lower case that each match of a pattern contains in some case, or "". Go's matcher
+// skips ahead only to a prefix, and not with (?i).
+func requiredWord(parsed *syntax.Regexp) (word string) {
+	if parsed.Op == syntax.OpLiteral && isASCII(string(parsed.Rune)) {
+		return strings.ToLower(string(parsed.Rune))
+	}
+	if parsed.Op == syntax.OpConcat || parsed.Op == syntax.OpCapture {
+		for _, part := range parsed.Sub {
+			if next := requiredWord(part); len(next) > len(word) {
+				word = next
+			}
+		}
+	}
+	return word
+}
+
+func mayContain(text, word string) bool {
+	return word == "" || !isASCII(text) || strings.Contains(strings.ToLower(text), word)
+}
+
+func isASCII(text string) bool {
+	for i := range len(text) {
+		if text[i] >= utf8.RuneSelf {
+			return false
+		}
+	}
+	return true
 }
