@@ -35,7 +35,9 @@ type code func() ref.Val
 // term is a compiled part of an expression.
 type term struct {
 	eval     code
-	constant ref.Val // nil if the value depends on the record or on a variable
+	constant ref.Val   // nil if the value depends on the record or on a variable
+	origin   *origin   // nil unless it is a place in the JSON of the key or value
+	variable *variable // nil unless it is one
 }
 
 // place returns the text of a part of the expression, for an error.
@@ -93,13 +95,13 @@ func (c *compiler) placeOf(expr ast.Expr) place {
 func (c *compiler) term(expr ast.Expr) term {
 	reach, nodes := c.reach, c.nodes
 	c.reach = math.MaxInt
-	eval := c.code(expr)
+	compiled := c.unfolded(expr)
 	varies := c.reach <= len(c.variables)
 	c.reach, c.nodes = min(reach, c.reach), c.nodes+1
 	if varies || c.err != nil {
-		return term{eval: eval}
+		return compiled
 	}
-	value := eval()
+	value := compiled.eval()
 	if err, _ := value.(error); cmp.Or(c.fatal, err) != nil {
 		return term{eval: c.reject(expr, "%v", cmp.Or(c.fatal, err))}
 	}
@@ -108,7 +110,9 @@ func (c *compiler) term(expr ast.Expr) term {
 	return constant(value)
 }
 
-func constant(value ref.Val) term { return term{func() ref.Val { return value }, value} }
+func constant(value ref.Val) term {
+	return term{eval: func() ref.Val { return value }, constant: value}
+}
 
 func (c *compiler) terms(all []ast.Expr) []term {
 	terms := make([]term, len(all))
@@ -118,17 +122,22 @@ func (c *compiler) terms(all []ast.Expr) []term {
 	return terms
 }
 
-func (c *compiler) code(expr ast.Expr) code {
+func (c *compiler) unfolded(expr ast.Expr) term {
 	if steps, isPath := pathOf(expr); isPath && c.levelOf(steps[0].name) == 0 {
 		return c.path(expr, steps)
 	}
+	if expr.Kind() != ast.IdentKind {
+		return term{eval: c.code(expr)}
+	}
+	level := c.levelOf(expr.AsIdent())
+	c.reach = level
+	return term{eval: c.variables[level-1].get, variable: c.variables[level-1]}
+}
+
+func (c *compiler) code(expr ast.Expr) code {
 	switch expr.Kind() {
 	case ast.LiteralKind:
 		return expr.AsLiteral
-	case ast.IdentKind:
-		level := c.levelOf(expr.AsIdent())
-		c.reach = min(c.reach, level)
-		return c.variables[level-1].get
 	case ast.SelectKind:
 		return c.item(expr, c.term(expr.AsSelect().Operand()), constant(types.String(expr.AsSelect().FieldName())))
 	case ast.CallKind:
@@ -166,21 +175,25 @@ func pathOf(expr ast.Expr) (steps []step, isPath bool) {
 	return nil, false
 }
 
-func (c *compiler) path(expr ast.Expr, steps []step) code {
+func (c *compiler) path(expr ast.Expr, steps []step) term {
 	word := strings.TrimPrefix(steps[0].name, ".")
 	if len(steps) == 1 && slices.Contains([]string{"True", "TRUE", "False", "FALSE", "NULL"}, word) {
-		return c.reject(expr, "write %s in lower case", strings.ToLower(word))
+		return term{eval: c.reject(expr, "write %s in lower case", strings.ToLower(word))}
 	}
 	c.reach, c.nodes, steps[0].name = 0, c.nodes+int64(len(steps)/4), word
 	text := c.textOf(expr)
 	read, err := c.reader(text, steps)
 	if err != nil {
-		return c.reject(expr, "%v", err)
+		return term{eval: c.reject(expr, "%v", err)}
 	}
 	if slices.Contains(c.tested, expr) {
 		read = read.ifSet(c.Evaluator)
 	}
-	return c.watch(text, read)
+	eval, watched := c.watch(text, read)
+	if read.node == nil {
+		return term{eval: eval}
+	}
+	return term{eval: eval, origin: &origin{c.Evaluator, read.node, watched}}
 }
 
 // item compiles a field or an item of something other than the record, or one with a computed name.
@@ -190,7 +203,7 @@ func (c *compiler) item(expr ast.Expr, from, key term) code {
 		use.text = at()
 		c.usages = append(c.usages, use)
 	}
-	return func() ref.Val {
+	return c.fieldOfItem(from, key, use, tested, func() ref.Val {
 		from, key := from.eval(), key.eval()
 		if result := undefined(from, key); result != nil {
 			return result
@@ -200,7 +213,7 @@ func (c *compiler) item(expr ast.Expr, from, key term) code {
 			return types.NullValue
 		}
 		return c.index(at, use, from, key)
-	}
+	})
 }
 
 // undefined returns the result of an operation of which an operand is a fault or null, and otherwise nil.
@@ -277,7 +290,8 @@ func (c *compiler) call(expr ast.Expr) code {
 	case operators.Index:
 		return c.item(expr, c.term(args[0]), c.term(args[1]))
 	case operators.In:
-		return c.membership(c.placeOf(expr), c.term(args[0]), c.term(args[1]))
+		value, among := c.term(args[0]), c.term(args[1])
+		return c.hasName(value, among, c.membership(c.placeOf(expr), value, among))
 	case operators.Has:
 		if len(args) != 1 {
 			return c.reject(expr, "use has(FIELD)")
@@ -301,7 +315,11 @@ func (c *compiler) call(expr ast.Expr) code {
 	if len(operands) > 1 {
 		second = operands[1].eval
 	}
-	return func() ref.Val { return c.apply(at, function, first(), second()) }
+	eval := func() ref.Val { return c.apply(at, function, first(), second()) }
+	if name == overloads.TypeConvertType {
+		return typeOf(operands[0], eval)
+	}
+	return eval
 }
 
 // logical compiles || if decisive is true, and && if it is false.

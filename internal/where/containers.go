@@ -1,6 +1,8 @@
 package where
 
 import (
+	"encoding/binary"
+	"fmt"
 	"iter"
 	"math"
 	"slices"
@@ -55,6 +57,10 @@ func (e *Evaluator) join(a, b container) ref.Val {
 
 // equal is CEL's ==, except that it returns nil for operands of different types.
 func (e *Evaluator) equal(a, b ref.Val) ref.Val {
+	first, isText := a.(types.String)
+	if second, areTexts := b.(types.String); isText && areTexts && !startsLikeDate(b) {
+		return types.Bool(e.spend(int64(len(first))/bytesPerStep, 0) && first == second)
+	}
 	if a, b = e.forComparison(a, b); a.Type() != b.Type() && (!isNumber(a) || !isNumber(b)) {
 		return nil
 	}
@@ -248,15 +254,31 @@ func (e *Evaluator) keyOf(value ref.Val, outermost bool) any {
 		if !outermost || v.Type() != types.ListType || sizeOf(v) > longestList {
 			return nil
 		}
-		var key any = struct{}{}
-		for item := range e.each(v, buildSteps) {
-			next := e.keyOf(item, false)
-			if next == nil {
-				return nil
-			}
-			key = [2]any{key, next}
-		}
-		return key
+		return e.keyOfList(v)
 	}
 	return nil
+}
+
+// listKey is the keys of a list's items in a row.
+type listKey string
+
+func (e *Evaluator) keyOfList(list container) any {
+	row := make([]byte, 0, valueBytes)
+	for i := range types.Int(sizeOf(list)) {
+		switch key := e.keyOf(list.Get(i), false).(type) {
+		case nil:
+			return nil
+		case types.String:
+			if !e.spend(buildSteps, 0) || len(key) > maxParsedBytes {
+				return nil
+			}
+			row = append(binary.AppendUvarint(append(row, 0), uint64(len(key))), key...)
+		case types.Int:
+			row = binary.AppendVarint(append(row, 1), int64(key))
+		default:
+			e.spend(faultSteps, 0)
+			row = fmt.Appendf(row, "%T %[1]v;", key)
+		}
+	}
+	return listKey(row)
 }

@@ -30,6 +30,7 @@ const maxParsedBytes = 1024
 // get only scalars, and errors hold no values.
 const (
 	bytesPerStep        = 32   // of text that is scanned or copied
+	namesPerScan        = 16   // looking for this many fields of an object doubles the work of scanning it
 	patternStepsPerStep = 4    // of a regular expression: its size times the bytes of the text
 	zoneSteps           = 1000 // loading a time zone reads a file
 	patternParseSteps   = 40   // for a unit of pattern.ParseCost: a pattern is parsed three times

@@ -1,6 +1,7 @@
 package where
 
 import (
+	"iter"
 	"slices"
 
 	"cel.dev/cel-go/common/ast"
@@ -11,11 +12,18 @@ import (
 
 // variable is the current item of a macro.
 type variable struct {
-	name string
-	item ref.Val
+	*Evaluator
+	name     string
+	item     ref.Val  // nil if it is unparsed
+	unparsed document // with a node for each field that is named
 }
 
-func (v *variable) get() ref.Val { return v.item }
+func (v *variable) get() ref.Val {
+	if v.item == nil {
+		return v.valueAt(&v.unparsed.node)
+	}
+	return v.item
+}
 
 // levelOf returns the position of a variable among those of the enclosing macros, from 1. It returns 0 for a field.
 func (c *compiler) levelOf(name string) int {
@@ -37,7 +45,6 @@ func isMacro(name string) bool {
 
 // loop is a compiled macro.
 type loop struct {
-	*Evaluator
 	variable
 	condition, result code
 	steps             int64 // the price of an item: the nodes of condition and result
@@ -51,7 +58,8 @@ func (c *compiler) macro(expr ast.Expr) code {
 		return c.reject(expr, "use LIST.%s(NAME, EXPRESSION), in which NAME stands for each item", name)
 	}
 	over, at := c.term(expr.AsCall().Target()), c.placeOf(expr)
-	l, before := &loop{Evaluator: c.Evaluator, variable: variable{name: args[0].AsIdent()}}, c.nodes
+	l, before := &loop{variable: variable{Evaluator: c.Evaluator, name: args[0].AsIdent()}}, c.nodes
+	l.unparsed.root = &l.unparsed
 	c.variables = append(c.variables, &l.variable)
 	body := c.terms(args[1:])
 	c.variables = c.variables[:len(c.variables)-1]
@@ -61,31 +69,42 @@ func (c *compiler) macro(expr ast.Expr) code {
 			l.condition = constant(types.True).eval
 		}
 	}
+	if len(c.variables) > 0 { // an inner loop runs many times, so its items are converted once
+		over.origin = nil
+	}
+	unparsed := l.eachUnparsed(over.origin)
 	return func() ref.Val {
+		if over.origin.opening() == '[' {
+			return l.run(name, unparsed)
+		}
 		value := over.eval()
-		all, isContainer := value.(container)
-		switch {
-		case types.IsError(value), isNull(value):
-			return value
-		case !isContainer:
-			return c.mistyped(at, value, nil)
-		case name == operators.All, name == operators.Exists:
-			return l.quantify(all, name == operators.Exists)
+		if all, isContainer := value.(container); isContainer {
+			return l.run(name, l.each(all, l.steps))
 		}
-		items, fault := l.collect(all)
-		switch {
-		case fault != nil:
-			return fault
-		case name == operators.Filter, name == operators.Map:
-			return newList(items)
+		if result := undefined(value, nil); result != nil {
+			return result
 		}
-		return types.Bool(len(items) == 1)
+		return c.mistyped(at, value, nil)
 	}
 }
 
-func (l *loop) quantify(all container, decisive types.Bool) ref.Val {
+func (l *loop) run(name string, all iter.Seq[ref.Val]) ref.Val {
+	if name == operators.All || name == operators.Exists {
+		return l.quantify(all, name == operators.Exists)
+	}
+	items, fault := l.collect(all)
+	switch {
+	case fault != nil:
+		return fault
+	case name == operators.Filter, name == operators.Map:
+		return newList(items)
+	}
+	return types.Bool(len(items) == 1)
+}
+
+func (l *loop) quantify(all iter.Seq[ref.Val], decisive types.Bool) ref.Val {
 	var result ref.Val = !decisive
-	for l.item = range l.each(all, l.steps) {
+	for l.item = range all {
 		if result = l.combine(decisive, result, l.condition()); result == decisive {
 			break
 		}
@@ -93,9 +112,9 @@ func (l *loop) quantify(all container, decisive types.Bool) ref.Val {
 	return result
 }
 
-func (l *loop) collect(all container) (items []ref.Val, fault ref.Val) {
+func (l *loop) collect(all iter.Seq[ref.Val]) (items []ref.Val, fault ref.Val) {
 	l.spend(buildSteps, valueBytes)
-	for l.item = range l.each(all, l.steps) {
+	for l.item = range all {
 		item := l.truth(l.condition())
 		keep := item == types.True && l.spend(0, itemBytes)
 		if keep {

@@ -25,9 +25,9 @@ type watched struct {
 }
 
 // watch returns code that reads a path and notes whether the record has it.
-func (e *Evaluator) watch(text string, p path) code {
+func (e *Evaluator) watch(text string, p path) (code, *watched) {
 	if e.options.Limits != nil {
-		return p.value
+		return p.value, nil
 	}
 	at := slices.IndexFunc(e.watched, func(w *watched) bool { return w.text == text })
 	if at < 0 {
@@ -38,7 +38,7 @@ func (e *Evaluator) watch(text string, p path) code {
 		value := p.value()
 		w.read, w.present = e.number, !isNull(value) || p.node != nil && e.find(p.node) != nil
 		return value
-	}
+	}, w
 }
 
 type topicPartition struct {

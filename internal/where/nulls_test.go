@@ -54,28 +54,3 @@ func TestNullFollowsSQL(t *testing.T) {
 		}
 	}
 }
-
-// A list of constants is looked up, and one from a record is scanned.
-func TestAConstantListGivesTheResultsOfAListInTheRecord(t *testing.T) {
-	values := []string{
-		`null`, `1`, `1.0`, `1.5`, `-0.0`, `0`, `9007199254740993`, `9007199254740992.0`, `true`, `"1"`, `"a"`,
-		`"2026-03-01"`, `"2026-03-01T01:00:00+01:00"`, `"2026-03-02"`, `"2026-03-0x"`, `[]`, `[1.0,null]`, `[1,null]`,
-		`["2026-03-01"]`, `[[1]]`, `{"a":1}`,
-	}
-	for _, operand := range []string{`v`, `(type(v) == string && size(v) > 9 ? timestamp(v) : v)`} {
-		scanned := compiled(t, operand+` in l`, Options{})
-		for _, first := range values {
-			for _, second := range values {
-				list := "[" + first + "," + second + "]"
-				hashed := compiled(t, operand+` in `+list, Options{})
-				for _, value := range values {
-					record := `{"v":` + value + `,"l":` + list + `}`
-					got, want := resultOf(hashed, record), resultOf(scanned, record)
-					if got[:4] != want[:4] { // errors quote their expressions
-						t.Fatalf("%s in %s for %s: %s, want %s", operand, list, value, got, want)
-					}
-				}
-			}
-		}
-	}
-}

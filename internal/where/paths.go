@@ -131,11 +131,7 @@ func (e *Evaluator) headers() ref.Val {
 func (e *Evaluator) jsonPath(text string, d *document, steps []step) path {
 	n := &d.node
 	for _, next := range steps {
-		at := slices.IndexFunc(n.children, func(child *node) bool { return child.step == next })
-		if at < 0 {
-			at, n.children = len(n.children), append(n.children, &node{step: next, parent: n, root: d})
-		}
-		n = n.children[at]
+		n = n.child(next)
 	}
 	if len(steps) > 0 && !slices.ContainsFunc(e.usages, func(use *usage) bool { return use.text == text }) {
 		use := &usage{text: text, bare: text == steps[0].name}
@@ -143,6 +139,15 @@ func (e *Evaluator) jsonPath(text string, d *document, steps []step) path {
 		e.usages = append(e.usages, use)
 	}
 	return path{node: n, value: func() ref.Val { return e.valueAt(n) }}
+}
+
+// child returns the node at a step from n, and adds it if it is new.
+func (n *node) child(next step) *node {
+	at := slices.IndexFunc(n.children, func(child *node) bool { return child.step == next })
+	if at < 0 {
+		at, n.children = len(n.children), append(n.children, &node{step: next, parent: n, root: n.root})
+	}
+	return n.children[at]
 }
 
 func (e *Evaluator) valueAt(n *node) ref.Val {
@@ -204,7 +209,9 @@ func (e *Evaluator) scan(n *node) (valid bool) {
 	for _, child := range n.children {
 		child.raw, child.parsed, child.unset = nil, nil, false
 	}
-	e.spend(int64(len(n.raw))/bytesPerStep, 0)
+	if !e.spend(int64(len(n.raw)*(1+len(n.children)/namesPerScan))/bytesPerStep, 0) {
+		return false
+	}
 	switch jsonscan.ByteAt(n.raw, 0) {
 	case '{':
 		return len(n.raw) == jsonscan.Members(n.raw, func(quoted, value []byte) {
