@@ -60,21 +60,8 @@ func (m *mapping) encode(in *input, row *rowfile.Row, record *kgo.Record) (err e
 		Table: format == rowfile.CSV || format == rowfile.Parquet, Spare: e.spare, Time: m.timeParser(),
 		Base64: format == rowfile.Parquet || format == rowfile.Avro,
 	}
-	switch {
-	case e.keys == nil:
-	case record.Key != nil:
-		record.Key, err = e.keys.EncodeText(record.Key, dialect)
-	case m.key != noField || row.Value == nil || row.Record != nil && in.sink == nil:
-	case len(e.keys.Fields()) == 0:
-		return errors.New("the key's schema has no fields to take from the row: name the key with --key")
-	default:
-		record.Key, err = e.keys.EncodeFieldsOf(row.Value, dialect)
-	}
-	if err != nil {
-		return fmt.Errorf("the key does not match its schema: %w", err)
-	}
-	if e.keys != nil && record.Key != nil {
-		e.keys.SetHeader(record, schema.KeyHeader)
+	if err := m.encodeKey(in, row, record, dialect); err != nil {
+		return err
 	}
 	if e.values == nil || record.Value == nil {
 		return nil
@@ -88,6 +75,27 @@ func (m *mapping) encode(in *input, row *rowfile.Row, record *kgo.Record) (err e
 		return fmt.Errorf("the value does not match its schema: %w", err)
 	}
 	e.values.SetHeader(record, schema.ValueHeader)
+	return nil
+}
+
+func (m *mapping) encodeKey(in *input, row *rowfile.Row, record *kgo.Record, dialect schema.Dialect) (err error) {
+	keys := m.schemas.keys
+	switch {
+	case keys == nil:
+		return nil
+	case record.Key != nil:
+		record.Key, err = keys.EncodeText(record.Key, dialect)
+	case m.key != noField || row.Value == nil || row.Record != nil && in.sink == nil:
+		return nil
+	case len(keys.Fields()) == 0:
+		return errors.New("the key's schema has no fields to take from the row: name the key with --key")
+	default:
+		record.Key, err = keys.EncodeFieldsOf(row.Value, dialect)
+	}
+	if err != nil {
+		return fmt.Errorf("the key does not match its schema: %w", err)
+	}
+	keys.SetHeader(record, schema.KeyHeader)
 	return nil
 }
 

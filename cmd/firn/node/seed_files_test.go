@@ -41,6 +41,8 @@ func TestSeedNamesSchemasThatAreUnusedOrCompete(t *testing.T) {
 	dir := t.TempDir()
 	if err := os.CopyFS(dir, fstest.MapFS{
 		"a-value.proto": {Data: []byte(`import "used.proto";`)}, "used.proto": {}, "a.avsc": {},
+		"b-value.avsc": {Data: []byte("// comment\n[\"null\",\"E\"]")},
+		"e.avsc":       {Data: []byte(`{"type":"enum","name":"E","symbols":["S"]}`)},
 	}); err != nil {
 		t.Fatal(err)
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/firnlog/firn"
 	"github.com/firnlog/firn/internal/retry"
 	"github.com/firnlog/firn/internal/schema"
+	"github.com/firnlog/firn/internal/schema/compat"
 	"github.com/firnlog/firn/internal/textfile"
 )
 
@@ -149,10 +150,9 @@ func schemaReferences(dir, file string) (found []schemaReference) {
 	case ".avsc":
 		return avroReferences(dir, file)
 	case ".proto":
-		pattern = `(?m)(?:^|;|\r)\s*import\s*(?:public|weak)?\s*["']([^"']+)`
+		pattern = `(?m)(?:^|;)\s*import\s*(?:public|weak)?\s*["']([^"']+)`
 	}
-	text, _ := os.ReadFile(file)
-	for _, match := range regexp.MustCompile(pattern).FindAllSubmatch(textfile.Decode(text), -1) {
+	for _, match := range regexp.MustCompile(pattern).FindAllSubmatch(readWithoutComments(file), -1) {
 		reference := schemaReference{string(match[1]), filepath.Join(dir, string(match[1]))}
 		if _, err := os.Stat(reference.file); err == nil && filepath.IsLocal(reference.name) && reference.file != file &&
 			!slices.Contains(found, reference) {
@@ -160,6 +160,12 @@ func schemaReferences(dir, file string) (found []schemaReference) {
 		}
 	}
 	return found
+}
+
+func readWithoutComments(file string) []byte {
+	text, _ := os.ReadFile(file) // the registration reports the error
+	plain, _ := compat.BlankComments(strings.ReplaceAll(string(textfile.Decode(text)), "\r", "\n"))
+	return plain
 }
 
 func avroReferences(dir, file string) (found []schemaReference) {
@@ -182,7 +188,7 @@ type avroNames struct{ defined, used []string }
 
 func readAvroNames(file string) (names avroNames) {
 	var tree any
-	if text, err := os.ReadFile(file); err == nil && json.Unmarshal(textfile.Decode(text), &tree) == nil {
+	if json.Unmarshal(readWithoutComments(file), &tree) == nil {
 		names.collect(tree, "")
 	}
 	return names
