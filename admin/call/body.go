@@ -4,8 +4,13 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
+	"fmt"
 	"io"
+	"math"
 	"net/http"
+	"reflect"
+	"strings"
 
 	"github.com/firnlog/firn/broker/auth/acl"
 	"github.com/firnlog/firn/internal/access"
@@ -61,6 +66,9 @@ func ReadUpTo(r *http.Request, document any, maxBytes int64, maxElements int) er
 		decoder := json.NewDecoder(bytes.NewReader(text))
 		decoder.DisallowUnknownFields()
 		if err := decoder.Decode(document); err != nil {
+			if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok && wrong.Field != "" {
+				return Reject(http.StatusBadRequest, "%s: %s", wrong.Field, expected(wrong))
+			}
 			return Reject(http.StatusBadRequest, malformed, err)
 		}
 		if decoder.More() {
@@ -68,6 +76,18 @@ func ReadUpTo(r *http.Request, document any, maxBytes int64, maxElements int) er
 		}
 		return nil
 	})
+}
+
+// expected says what a field takes, without the names of Go's types.
+func expected(wrong *json.UnmarshalTypeError) string {
+	switch zero := reflect.Zero(wrong.Type); {
+	case zero.CanInt():
+		return fmt.Sprintf("use a whole number of at most %d", int64(math.MaxInt64)>>(64-wrong.Type.Bits()))
+	case zero.CanUint(), zero.CanFloat():
+		return "use a number in the range that docs/reference/http-api.md describes"
+	}
+	kind, _, _ := strings.Cut(wrong.Value, " ")
+	return "a JSON " + kind + " is not valid here: see docs/reference/http-api.md"
 }
 
 // ReadWith reads a JSON body within the given limits and passes it to decode. While decode runs, its estimated memory

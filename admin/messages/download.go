@@ -3,11 +3,11 @@ package messages
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"mime"
 	"net/http"
-	"strconv"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -15,16 +15,30 @@ import (
 	"github.com/firnlog/firn/admin/call"
 	"github.com/firnlog/firn/admin/search"
 	"github.com/firnlog/firn/admin/view"
-	"github.com/firnlog/firn/internal/access"
+	"github.com/firnlog/firn/broker/record/selector"
 	"github.com/firnlog/firn/internal/records"
+	"github.com/firnlog/firn/internal/schema"
 	"github.com/firnlog/firn/internal/where"
 )
+
+// explainTime is how long a download with an expression delays its response while nothing matches. It is below the
+// usual timeouts of proxies.
+const explainTime = 10 * time.Second
 
 // attach makes a browser save the response as a file, whatever its content.
 func attach(w http.ResponseWriter, name string) {
 	w.Header().Set("Content-Type", "application/octet-stream")
 	w.Header().Set("X-Content-Type-Options", "nosniff")
 	w.Header().Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": name}))
+}
+
+// download is the response that has all matches of a search as a file.
+type download struct {
+	*reading
+	name  string
+	begun bool // the response's headers are set
+
+	undecoded bool // a failure to decode has been noted
 }
 
 // download sends all matches, by default in the format of `firn consume -f json`, which `firn produce` can read.
@@ -38,123 +52,120 @@ func (s *service) download(w http.ResponseWriter, r *http.Request, c *call.Calle
 	if err != nil {
 		return err
 	}
+	d := &download{reading: read}
+	if read.summary {
+		d.summarize(d.write(r.Context(), spans))
+		return nil
+	}
 	for _, note := range read.takeNotes() {
 		w.Header().Add("Firn-Note", note)
 	}
 	read.evaluator.SetStrict(true) // a file has no place for a warning
-	output, extension := read.downloadFormat()
-	answer, begun := http.NewResponseController(w), false
-	begin := func() {
-		if !begun {
-			attach(w, read.topic.Name+extension)
-		}
-		begun = true
+	switch err = cmp.Or(d.write(r.Context(), spans), read.evaluator.CheckFields()); {
+	case err == nil:
+		d.begin()
+		return nil
+	case d.begun:
+		panic(http.ErrAbortHandler) // abort the connection, so that a partial download does not look complete
+	case where.IsMismatch(err) || errors.Is(err, where.ErrLimit):
+		return call.Reject(http.StatusBadRequest, "%w", err)
 	}
-	read.between = func(context.Context) error {
+	return err
+}
+
+func (d *download) begin() {
+	if !d.begun {
+		attach(d.w, d.name)
+	}
+	d.begun = true
+}
+
+func (d *download) write(ctx context.Context, spans []search.Span) error {
+	output, extension := d.output()
+	d.name = d.topic.Name + extension
+	answer := http.NewResponseController(d.w)
+	d.between = func(context.Context) error {
 		// Until the response has begun, a mistake in the expression can be explained.
-		if read.evaluator != nil && !begun && time.Since(read.began) < explainTime {
+		if d.evaluator != nil && !d.begun && time.Since(d.began) < explainTime {
 			return nil
 		}
-		begin()
+		d.begin()
 		_ = answer.SetWriteDeadline(time.Now().Add(writeTimeout)) // on failure, the listener's timeout applies
 		return answer.Flush()
 	}
 	var line []byte
-	_, err = read.search.Each(r.Context(), spans, func(hit search.Hit) (err error) {
-		hit.Topic = read.topic.Name
-		if read.as != asJSONLines || read.fields != "" { // otherwise the line has the stored key
-			hit.Record = read.selector.View(hit.Record)
+	_, err := d.search.Each(ctx, spans, func(hit search.Hit) (err error) {
+		hit.Topic = d.topic.Name
+		if d.decoded && d.fields == "" {
+			if hit.Record, err = d.decode(ctx, hit.Record); err != nil {
+				return err
+			}
+		}
+		if d.as != asJSONLines || d.fields != "" { // otherwise the line has the stored key
+			hit.Record = d.selector.View(hit.Record)
 		}
 		if line, err = output(line[:0], nil, hit.Record); err == nil {
-			begin()
-			_, err = w.Write(line)
+			d.begin()
+			_, err = d.w.Write(line)
 		}
 		return err
 	})
-	switch err = cmp.Or(err, read.evaluator.CheckFields()); {
-	case err == nil:
-		begin()
-		return nil
-	case !begun && (where.IsMismatch(err) || errors.Is(err, where.ErrLimit)):
-		return call.Reject(http.StatusBadRequest, "%w", err)
-	}
-	panic(http.ErrAbortHandler) // abort the connection, so that a partial download does not look complete
+	return err
 }
 
-// explainTime is how long a download with an expression delays its response while nothing matches. It is below the
-// usual timeouts of proxies.
-const explainTime = 10 * time.Second
+// decode returns a record as `firn consume --decode` prints it. What cannot be decoded stays as it is stored.
+func (d *download) decode(ctx context.Context, stored *kgo.Record) (_ *kgo.Record, err error) {
+	if d.viewer.registry == nil || !d.viewer.schemas || stored.Attrs.IsControl() {
+		return stored, nil
+	}
+	part := func(wanted bool, data []byte, header string) ([]byte, *records.Schema) {
+		frame, framed := schema.Unframe(data, schema.Header(stored, header))
+		if !framed || !wanted {
+			return data, nil
+		}
+		text, named, failure := selector.Printable(schema.WithBudget(ctx, d.viewer.budget), d.viewer.decodePermitted, frame)
+		switch {
+		case failure == nil:
+			return text, named
+		case where.EndsEvaluation(failure):
+			err = failure
+		case !d.undecoded:
+			d.undecoded = true
+			d.warn(fmt.Sprintf("the file has stored bytes where decoding failed, first at partition %d offset %d: %v",
+				stored.Partition, stored.Offset, failure))
+		}
+		return data, nil
+	}
+	record, schemas := *stored, records.Schemas{}
+	parts := selector.Criteria{Decoding: d.decoding, KeyEncoding: d.keys}
+	record.Key, schemas.KeySchema = part(parts.DecodesKeys(), stored.Key, schema.KeyHeader)
+	record.Value, schemas.ValueSchema = part(parts.DecodesValues(), stored.Value, schema.ValueHeader)
+	schemas.Attach(&record)
+	return &record, err
+}
 
-func (r *reading) downloadFormat() (_ records.Output, extension string) {
-	switch raw := r.as == asRawCSV; {
-	case r.as == asJSONLines && r.fields == "":
+func (d *download) output() (_ records.Output, extension string) {
+	switch raw := d.as == asRawCSV; {
+	case d.as == asJSONLines && d.fields == "":
 		return records.AppendJSON, ".jsonl"
-	case r.as == asJSONLines:
-		return r.evaluator.JSONOutput(), ".jsonl"
-	case r.fields == "":
+	case d.as == asJSONLines:
+		return d.evaluator.JSONOutput(), ".jsonl"
+	case d.fields == "":
 		return records.NewCSVOutput(raw), ".csv"
 	default:
-		return r.evaluator.CSVOutput(raw), ".csv"
+		return d.evaluator.CSVOutput(raw), ".csv"
 	}
 }
 
-// record reads the record that the request path names.
-func (s *service) record(r *http.Request, c *call.Caller) (*kgo.Record, viewer, error) {
-	log, err := s.open(c, access.Read, r.PathValue("topic"))
-	if err != nil {
-		return nil, viewer{}, err
+// summarize ends the response with a line that says whether the file before it is complete. A browser cannot read
+// trailers, or the reason for an aborted connection.
+func (d *download) summarize(err error) {
+	d.begin()
+	d.noteFields()
+	last := view.DownloadSummary{Records: d.search.Progress().Found, Notes: d.takeNotes(), End: view.EndDone}
+	if last.Where, _ = d.review(); err != nil {
+		last.End, last.Error = view.EndError, err.Error()
 	}
-	p := parseParameters(r.URL.RawQuery)
-	partition := p.number("partition", r.PathValue("partition"), 0, int64(len(log.Topic.Partitions)-1))
-	offset := p.number("offset", r.PathValue("offset"), 0, 1<<62)
-	shown := s.viewer(c, log.Topic, p.format(), wholeBytes)
-	log.Committed = p.committed()
-	if err := p.finish(); err != nil {
-		return nil, shown, call.Reject(http.StatusBadRequest, "%w", err)
-	}
-	_, leave, err := s.enter(c)
-	if err != nil {
-		return nil, shown, err
-	}
-	defer leave()
-	c.Audit("message read", "topic", log.Topic.Name, "partition", partition, "offset", offset)
-	found, err := (&search.Search{Log: log, Heavy: s.Heavy}).Record(r.Context(), int32(partition), offset)
-	if errors.Is(err, search.ErrNoRecord) {
-		if log.Committed {
-			err = fmt.Errorf("%w; if a transaction hides it, isolation=read_uncommitted shows it", err)
-		}
-		err = call.Reject(http.StatusNotFound, "%w", err)
-	}
-	return found, shown, err
-}
-
-func (s *service) message(r *http.Request, c *call.Caller) (view.Message, error) {
-	found, shown, err := s.record(r, c)
-	if err != nil {
-		return view.Message{}, err
-	}
-	return shown.message(r.Context(), found, 0), nil
-}
-
-// field responds with the raw bytes of a record's key or value, as a file download.
-func (s *service) field(w http.ResponseWriter, r *http.Request, c *call.Caller) error {
-	field := r.PathValue("field")
-	if field != "key" && field != "value" {
-		return call.Reject(http.StatusNotFound, "unknown message field %q: use key or value", field)
-	}
-	found, _, err := s.record(r, c)
-	if err != nil {
-		return err
-	}
-	data := found.Value
-	if field == "key" {
-		data = found.Key
-	}
-	if data == nil {
-		return call.Reject(http.StatusNotFound, "the %s of this message is null", field)
-	}
-	attach(w, fmt.Sprintf("%s-%d-%d.%s", r.PathValue("topic"), found.Partition, found.Offset, field))
-	w.Header().Set("Content-Length", strconv.Itoa(len(data)))
-	_, _ = w.Write(data) // a write error cannot be reported to the client
-	return nil
+	_ = http.NewResponseController(d.w).SetWriteDeadline(time.Now().Add(writeTimeout))
+	_ = json.NewEncoder(d.w).Encode(last) // a write error cannot be reported to the client
 }

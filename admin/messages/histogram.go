@@ -79,13 +79,17 @@ func hasOffsetGaps(topic *image.Topic) bool {
 func (r *reading) sendHistogram(counts *search.Histogram, line view.HistogramUpdate) error {
 	line.Start, line.StepMs, line.Counts = counts.Buckets()
 	line.Untimed, line.Progress, line.Notes = int64(math.Round(counts.Untimed)), r.progress(), r.takeNotes()
-	line.Where = r.whereSummary()
+	line.Where, _ = r.review()
 	return r.writeLine(line)
 }
 
 func (s *service) remoteStretches(topic kafka.TopicID) search.RemoteStretches {
 	return func(ctx context.Context, span search.Span) ([]search.Stretch, error) {
-		tree, err := s.Manifests.Get(ctx, kafka.TopicIDPartition{ID: topic, Partition: span.Partition})
+		id := kafka.TopicIDPartition{ID: topic, Partition: span.Partition}
+		if partition, found := s.Image().PartitionByID(id); found && partition.Tier == nil {
+			return nil, nil // it is not tiered, or has uploaded nothing yet
+		}
+		tree, err := s.Manifests.Get(ctx, id)
 		if err != nil {
 			return nil, err
 		}

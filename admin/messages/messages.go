@@ -62,8 +62,8 @@ func Routes(options Options) []call.Route {
 			Pattern: "GET " + topic + "/download", Handler: s.download,
 			Needs: "Read on the topic",
 			Description: "Streams all matches of a search, partition by partition, in the format of `firn consume -f json`, " +
-				"or as `as` and `fields` select. It has no size or time limit. On a failure the connection is aborted. " +
-				"Notes from the start, as about an open transaction, are in `Firn-Note` headers.",
+				"or as `as`, `fields` and `content` select. It has no size or time limit. On a failure the connection is " +
+				"aborted, and notes from the start are in `Firn-Note` headers. With `summary=true`, a [DownloadSummary] has both.",
 		},
 		{
 			Pattern: "GET " + topic + "/histogram", Handler: s.histogram,
@@ -91,8 +91,8 @@ func Routes(options Options) []call.Route {
 			Pattern: "POST " + topic + "/replay", Handler: s.replay,
 			Needs: "Read on the topic, Write on the destination",
 			Description: "Takes a [Replay], copies the matches of the search in the query partition by partition while the " +
-				"connection is open, and streams lines of [ReplayUpdate]. It is not idempotent: a failure can duplicate the last " +
-				"records.",
+				"connection is open, and streams lines of [ReplayUpdate]. A change of leader duplicates nothing, but " +
+				"continuing after a failure can duplicate the last records.",
 		},
 	}
 }

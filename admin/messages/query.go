@@ -57,6 +57,8 @@ type query struct {
 
 	where, fields string
 	as            string // the format of a download
+
+	decoded, summary bool // options of a download
 }
 
 // parameters reads URL query parameters, and keeps the first error.
@@ -143,6 +145,7 @@ func parseQuery(raw string, partitions int, now time.Time) (query, error) {
 		limit: int(p.number("limit", cmp.Or(p.text("limit"), strconv.Itoa(usualLimit)), 1, maxLimit)),
 	}
 	q.where, q.fields, q.as = p.text("where"), p.text("fields"), p.choice("as", asJSONLines, asCSV, asRawCSV)
+	q.decoded, q.summary = p.choice("content", "stored", "decoded") == "decoded", p.flag("summary")
 	q.decoding = selector.Decoding(p.choice("decode", selector.Decodings()...))
 	q.keys = records.KeyEncoding(p.choice("key_encoding", records.KeyEncodings()...))
 	if key := p.text("exact_key"); key != "" {

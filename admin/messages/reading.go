@@ -53,6 +53,9 @@ type reading struct {
 	lastLine time.Time // when the last line was sent; zero before the first
 	total    int64     // number of offsets to scan; −1 for a live search
 	notes    []string
+
+	pager   *search.Pager  // set for a page of a search
+	earlier where.Findings // of the pages before the cursor
 }
 
 // begin authorizes a request that scans a topic, parses its query, takes a reader slot, and writes an audit log line
@@ -160,6 +163,9 @@ func (r *reading) matcher() func(*kgo.Record) bool {
 
 // spans returns the offset ranges that the call must read.
 func (r *reading) spans(ctx context.Context) (spans []search.Span, err error) {
+	if err := r.takeFindings(); err != nil {
+		return nil, err
+	}
 	if r.cursor != "" {
 		if spans, err = search.ParseCursor(r.cursor, r.topic.ID, len(r.topic.Partitions)); err != nil {
 			return nil, call.Reject(http.StatusBadRequest, "invalid cursor: %w", err)
@@ -171,7 +177,11 @@ func (r *reading) spans(ctx context.Context) (spans []search.Span, err error) {
 				partitions = append(partitions, int32(i))
 			}
 		}
-		spans, err = r.search.Resolve(ctx, partitions, r.offsets)
+		if r.start == startLive {
+			spans, err = r.search.Ends(ctx, partitions)
+		} else {
+			spans, err = r.search.Resolve(ctx, partitions, r.offsets)
+		}
 	}
 	if err == nil && r.start != startLive {
 		err = r.search.Narrow(ctx, r.log, r.filter.Window, spans)
@@ -189,6 +199,9 @@ func (r *reading) whole(ctx context.Context) ([]search.Span, error) {
 		return nil, call.Reject(http.StatusBadRequest, "start: a live search never ends: use another start")
 	}
 	r.search.Whole = true
+	if len(r.topic.Partitions) <= maxWatchedPartitions {
+		r.evaluator.ReadsInOrder()
+	}
 	return r.spans(ctx)
 }
 

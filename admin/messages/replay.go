@@ -4,13 +4,11 @@ import (
 	"cmp"
 	"context"
 	"net/http"
-	"slices"
 	"time"
 
 	"github.com/firnlog/firn/admin/call"
 	"github.com/firnlog/firn/admin/search"
 	"github.com/firnlog/firn/admin/view"
-	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/limit"
 	"github.com/firnlog/firn/internal/records"
 )
@@ -29,12 +27,14 @@ const (
 type replay struct {
 	*reading
 	view.Replay
-	producer *search.Producer
-	checks   []recordCheck
-	rate     *limit.Bytes // rate limiter for RecordsPerSecond; despite its type, it counts records
-	done     view.ReplayUpdate
-	left     []search.Span // source ranges that the destination has not acknowledged yet
-	added    search.Span   // partition and next offset, in the source, of the last record added to the producer
+	missing   bool // the destination did not exist when the request began
+	producer  *search.Producer
+	checks    []recordCheck
+	needsKeys bool         // the destination is compacted
+	rate      *limit.Bytes // rate limiter for RecordsPerSecond; despite its type, it counts records
+	done      view.ReplayUpdate
+	left      []search.Span // source ranges that the destination has not acknowledged yet
+	added     search.Span   // partition and next offset, in the source, of the last record added to the producer
 }
 
 func (s *service) replay(w http.ResponseWriter, r *http.Request, c *call.Caller) error {
@@ -47,7 +47,7 @@ func (s *service) replay(w http.ResponseWriter, r *http.Request, c *call.Caller)
 	if err := call.Read(r, &p.Replay); err != nil {
 		return err
 	}
-	target, err := s.target(c, p)
+	target, err := s.target(r.Context(), c, p)
 	if err != nil {
 		return err
 	}
@@ -56,8 +56,18 @@ func (s *service) replay(w http.ResponseWriter, r *http.Request, c *call.Caller)
 	if p.left, err = read.whole(r.Context()); err != nil {
 		return err
 	}
+	if p.missing && !p.Preview {
+		if target, err = s.createTarget(r.Context(), c, p); err != nil {
+			return err
+		}
+	}
 	p.producer, p.rate = target.Producer(), limit.NewBytes(float64(p.RecordsPerSecond))
 	p.producer.Throttled = func() error { return cmp.Or(s.checkStop(r), c.Valid()) }
+	if !p.Preview {
+		if err := p.producer.MakeIdempotent(r.Context(), c.Here()); err != nil {
+			return err
+		}
+	}
 	p.checks = s.replayChecks(r.Context(), c, p, target.Topic)
 	err = p.run(r.Context())
 	if !p.Preview {
@@ -68,29 +78,6 @@ func (s *service) replay(w http.ResponseWriter, r *http.Request, c *call.Caller)
 	}
 	_ = p.send() // a write error cannot be reported to the client
 	return nil
-}
-
-// target opens the topic that a replay writes to.
-func (s *service) target(c *call.Caller, p *replay) (*search.Leaders, error) {
-	switch {
-	case p.To == "" || p.To == p.topic.Name:
-		return nil, call.Reject(http.StatusBadRequest, "to: specify a different topic as the destination")
-	case p.RecordsPerSecond < 0:
-		return nil, call.Reject(http.StatusBadRequest, "records_per_second: use a positive number, or 0 for no limit")
-	}
-	target, err := s.open(c, access.Write, p.To)
-	if err != nil {
-		return nil, err
-	}
-	needed := len(p.topic.Partitions)
-	if len(p.partitions) > 0 {
-		needed = int(slices.Max(p.partitions)) + 1
-	}
-	if has := len(target.Topic.Partitions); p.KeepPartitions && has < needed {
-		return nil, call.Reject(http.StatusConflict, "keep_partitions: %s has %d partitions but needs %d: add partitions, "+
-			"or partition by key instead", p.To, has, needed)
-	}
-	return target, nil
 }
 
 func (p *replay) run(ctx context.Context) error {
@@ -113,6 +100,7 @@ func (p *replay) run(ctx context.Context) error {
 	if !p.Preview {
 		p.left = nil
 	}
+	p.noteFields()
 	return nil
 }
 

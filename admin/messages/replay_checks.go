@@ -26,10 +26,13 @@ func (s *service) replayChecks(ctx context.Context, c *call.Caller, p *replay, t
 	}
 	configs, described := describeConfigs(ctx, c, p.To)
 	rules, now := records.RulesOf(configs), time.Now()
-	if !described {
+	if p.missing {
+		rules = records.RulesOf(nil) // it is created with settings that keep all records
+	} else if !described {
 		rules = records.AssumedRules()
 		p.warn("the retention of topic " + p.To + " is not checked, which needs DescribeConfigs on it")
 	}
+	p.needsKeys = rules.Compacted
 	var bytes int64
 	checks := []recordCheck{func(record *kgo.Record) error {
 		bytes += records.StoredSize(record)
@@ -66,6 +69,10 @@ func describeConfigs(ctx context.Context, c *call.Caller, topic string) (configs
 
 // check runs the replay's checks on a record. With Force, a check that fails only adds a warning and is then disabled.
 func (p *replay) check(record *kgo.Record) error {
+	if p.needsKeys && record.Key == nil {
+		return fmt.Errorf("offset %d of partition %d: it has no key, and topic %s is compacted: the regular expression ^ "+
+			"for the key selects the records with a key", record.Offset, record.Partition, p.To)
+	}
 	for i, check := range p.checks {
 		switch err := check(record); {
 		case err == nil:
@@ -78,5 +85,3 @@ func (p *replay) check(record *kgo.Record) error {
 	}
 	return nil
 }
-
-func (p *replay) warn(text string) { p.notes = append(p.notes, "Warning: "+text+".") }

@@ -77,7 +77,9 @@ func (a *results) page(ctx context.Context, spans []search.Span) error {
 		order = search.NewestFirst
 	}
 	pager := a.search.Page(spans, order, a.limit)
-	a.rest = pager.Rest
+	if a.pager, a.rest = pager, pager.Rest; a.evaluator != nil {
+		pager.Evaluated = a.evaluator.Counts
+	}
 	a.between = func(context.Context) error {
 		if a.lineIsDue() || a.lastLine.IsZero() && len(a.waiting) > 0 { // send the first rows at once
 			if err := a.send(view.MessagesUpdate{}); err != nil {
@@ -110,6 +112,9 @@ func (a *results) follow(ctx context.Context, spans []search.Span) error {
 		if retry.Sleep(ctx, lineEvery) != nil {
 			return ctx.Err()
 		}
+		if topic, found := a.log.Image().Topic(a.topic.Name); found && topic.ID == a.topic.ID && a.partitions == nil {
+			tail.Grow(min(len(topic.Partitions), maxPartitions))
+		}
 		err := tail.Poll(ctx, lineEvery, func(hit search.Hit) {
 			if a.waiting = append(a.waiting, a.row(ctx, hit.Record, 0)); len(a.waiting) == 2*a.limit {
 				a.keepNewest()
@@ -132,7 +137,10 @@ func (a *results) send(line view.MessagesUpdate) error {
 	line.Messages, line.Progress, line.Notes = append([]view.Message{}, a.waiting...), a.progress(), a.takeNotes()
 	a.sent += int64(len(a.waiting))
 	line.Progress.Found, line.Progress.Skipped = a.sent, line.Progress.Found-a.sent
-	line.Cursor, line.Where = a.cursorOf(a.rest(), line.End != ""), a.whereSummary()
+	summary, findings := a.review()
+	if line.Cursor, line.Where = a.cursorOf(a.rest(), line.End != ""), summary; line.Cursor != "" {
+		line.Cursor += findings
+	}
 	if a.lastLine.IsZero() {
 		line.Command = a.command(a.topic.Name)
 	}

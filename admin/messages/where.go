@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"net/http"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -30,7 +29,7 @@ func (s *service) compileWhere(request *http.Request, c *call.Caller, r *reading
 // row formats a match of a search, with the requested fields.
 func (r *reading) row(ctx context.Context, record *kgo.Record, gap int64) view.Message {
 	const fieldBytes = 256 // for the cell of a table
-	message := r.viewer.message(ctx, record, gap)
+	message := r.viewer.message(ctx, r.selector.View(record), gap)
 	if r.fields == "" {
 		return message
 	}
@@ -48,23 +47,4 @@ func (r *reading) row(ctx context.Context, record *kgo.Record, gap int64) view.M
 		message.Fields = append(message.Fields, content)
 	}
 	return message
-}
-
-// whereSummary returns nil if the query has neither an expression nor fields.
-func (r *reading) whereSummary() *view.WhereSummary {
-	if r.evaluator == nil {
-		return nil
-	}
-	counts := r.evaluator.Counts()
-	summary := &view.WhereSummary{
-		Records: counts.Records, Missing: counts.Missing, TypeErrors: counts.TypeErrors, Undecodable: counts.Undecodable,
-		Problems: []string{},
-	}
-	for _, text := range r.evaluator.Problems() {
-		if !strings.HasSuffix(text, "?") {
-			text += "."
-		}
-		summary.Problems = append(summary.Problems, strings.ToUpper(text[:1])+text[1:])
-	}
-	return summary
 }

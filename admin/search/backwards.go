@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/firnlog/firn/broker/record"
+	"github.com/firnlog/firn/internal/where"
 )
 
 // A log can only be read forwards, so a newest-first page reads a series of offset ranges (windows), each of which ends
@@ -30,6 +31,8 @@ type window struct {
 	records   int64
 	oldest    match // the first record, whether it matches or not
 	gapIsOpen bool  // true if no record has followed the last match yet, so its gap is not known
+
+	counts where.Counts // for the records after the last match
 }
 
 func (p *Pager) fillBackwards(ctx context.Context, l *lane) error {
@@ -51,7 +54,9 @@ func (p *Pager) fillBackwards(ctx context.Context, l *lane) error {
 		last.gap = l.bound - last.offset - 1
 	}
 	l.left.End = max(w.span.Start, l.left.Start)
+	p.counted = p.counted.Plus(w.counts)
 	if w.dropped {
+		w.matches[0].counts = w.matches[0].own // the records before it are scanned again
 		w.oldest = w.matches[0]
 		l.left.End = w.oldest.offset
 	}
@@ -108,6 +113,8 @@ func (p *Pager) see(w *window, record *kgo.Record, matches bool) {
 		last := &w.matches[len(w.matches)-1]
 		last.gap = record.Offset - last.offset - 1
 	}
+	own := p.evaluated()
+	w.counts = w.counts.Plus(own)
 	if w.gapIsOpen = matches; !matches {
 		return
 	}
@@ -116,5 +123,7 @@ func (p *Pager) see(w *window, record *kgo.Record, matches bool) {
 		w.matches[0].record = nil
 		w.matches, w.dropped = w.matches[1:], true
 	}
-	w.matches = append(w.matches, p.keep(record, 0))
+	kept := p.keep(record, 0)
+	kept.counts, kept.own, w.counts = w.counts, own, where.Counts{}
+	w.matches = append(w.matches, kept)
 }

@@ -19,6 +19,8 @@ const (
 	listOffsetsVersion = 7
 	fetchVersion       = 13 // identifies topics by id
 	produceVersion     = 9
+
+	initProducerIDVersion = 4
 )
 
 const (

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/firnlog/firn/internal/records"
+	"github.com/firnlog/firn/internal/where"
 )
 
 // Order is the sort direction of a page.
@@ -39,12 +40,18 @@ const (
 // partition whose scan is furthest behind in time, so a partition without matches need not be scanned to its end before
 // results are returned.
 type Pager struct {
+	// Evaluated, if set, returns the totals of the expression that Search.Match evaluates. See Counts.
+	Evaluated func() where.Counts
+
 	search *Search
 	order  Order
 	all    []*lane
 	queue  queue
 	most   int // maximum number of buffered matches in one lane
 	kept   int64
+
+	marked  where.Counts // the last result of Evaluated
+	counted where.Counts // for the records that are not in Rest
 }
 
 // lane is the state of one partition in a Pager.
@@ -68,6 +75,8 @@ type lane struct {
 type match struct {
 	offset, timestamp, gap int64
 	record                 *kgo.Record // nil if keeping it would have exceeded maxKeptBytes
+	// counts are for this record and those that follow it in page order, up to the next match. own is for it alone.
+	counts, own where.Counts
 }
 
 // Page returns a Pager over the matches in spans. limit is the page size, which bounds how many matches it buffers per
@@ -132,6 +141,23 @@ func (p *Pager) Rest() []Span {
 	return rest
 }
 
+// Counts returns the part of Evaluated that is not for records in Rest. A Pager evaluates records beyond its page, and
+// some twice, but the Counts of all pages cover each record once.
+func (p *Pager) Counts() where.Counts {
+	p.counted = p.counted.Plus(p.evaluated())
+	return p.counted
+}
+
+// evaluated returns what the expression has counted since the previous call.
+func (p *Pager) evaluated() where.Counts {
+	if p.Evaluated == nil {
+		return where.Counts{}
+	}
+	before := p.marked
+	p.marked = p.Evaluated()
+	return p.marked.Minus(before)
+}
+
 // begin reads a little of each partition, because merging needs a timestamp from each.
 func (p *Pager) begin(ctx context.Context) error {
 	for lanes := range slices.Chunk(p.all, firstReads) {
@@ -174,6 +200,7 @@ func (p *Pager) read(ctx context.Context, l *lane, span *Span, bytes int) (Chunk
 }
 
 func (p *Pager) fill(ctx context.Context, l *lane) (err error) {
+	p.Counts() // what the caller has evaluated in the returned matches does not belong to the next record
 	before := l.left.End - l.left.Start
 	if p.order == OldestFirst {
 		err = p.fillForwards(ctx, l)
@@ -203,12 +230,17 @@ func (p *Pager) fillForwards(ctx context.Context, l *lane) error {
 		l.bound = l.left.Start
 	}
 	l.left.Start, err = p.search.walk(&chunk, l.left, func(record *kgo.Record, matches bool) bool {
+		counts, total := p.evaluated(), &p.counted
 		if matches {
 			if len(l.waiting) == p.most {
 				return false
 			}
 			l.waiting = append(l.waiting, p.keep(record, record.Offset-l.bound))
 		}
+		if len(l.waiting) > 0 {
+			total = &l.waiting[len(l.waiting)-1].counts
+		}
+		*total = total.Plus(counts)
 		l.at, l.bound = record.Timestamp.UnixMilli(), record.Offset+1
 		return true
 	})
@@ -252,6 +284,7 @@ func (p *Pager) take(ctx context.Context, l *lane) (hit Hit, found bool, err err
 		}
 	}
 	p.release(first)
+	p.counted = p.counted.Plus(first.counts)
 	l.waiting[0].record = nil
 	if l.waiting = l.waiting[1:]; len(l.waiting) > 0 {
 		l.at = l.waiting[0].timestamp * int64(p.order)

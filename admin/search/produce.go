@@ -23,14 +23,17 @@ import (
 // client.
 const produceTimeout = 30 * time.Second
 
-// Producer writes records to a topic, with acks=all. It is not idempotent, so it never retries a batch that a broker
-// may have stored. It is not safe for concurrent use.
+// Producer writes records to a topic, with acks=all. Unless MakeIdempotent was called, it never retries a batch that a
+// broker may have stored. It is not safe for concurrent use.
 type Producer struct {
 	leaders     *Leaders
 	partitioner kgo.TopicPartitioner
+	options     record.BuilderOptions
 	builders    map[record.Codec]*record.Builder
 	waiting     map[int32][]*kgo.Record
-	most        int // maximum records per batch; lowered when a batch is rejected as too large
+	sequences   map[int32]int32        // of the first waiting record; nil unless idempotent
+	batches     map[int32]record.Batch // not acknowledged yet; a retry must send the same batch
+	most        int                    // maximum records per batch; lowered when a batch is rejected as too large
 	// Records, Bytes and Headers are the totals buffered since the last Flush.
 	Records, Bytes, Headers int64
 	// Throttled, if set, makes Flush retry while the user is over its quota. It is called before each such retry; if it
@@ -43,7 +46,29 @@ func (l *Leaders) Producer() *Producer {
 	return &Producer{
 		leaders: l, partitioner: kgo.StickyKeyPartitioner(nil).ForTopic(l.Topic.Name),
 		builders: map[record.Codec]*record.Builder{}, waiting: map[int32][]*kgo.Record{}, most: math.MaxInt,
+		options: record.PlainProducer(), batches: map[int32]record.Batch{},
 	}
+}
+
+// MakeIdempotent gets a producer id from a broker, so that Flush can retry any batch after a change of leader.
+func (p *Producer) MakeIdempotent(ctx context.Context, broker kafka.BrokerID) error {
+	policy := retry.Policy{
+		Backoff: retry.Backoff{Min: fetchWait, Max: fetchWait}, Limit: retry.SinceStart(electionTime), Retriable: transient,
+	}
+	return retry.Do(ctx, policy, func() error {
+		request := kmsg.NewPtrInitProducerIDRequest()
+		request.Version = initProducerIDVersion
+		response, err := p.leaders.Send(ctx, broker, request)
+		if err == nil {
+			given := response.(*kmsg.InitProducerIDResponse)
+			if err = errorOf(given.ErrorCode); err == nil {
+				p.options.ProducerID, p.options.ProducerEpoch = given.ProducerID, given.ProducerEpoch
+				p.sequences = map[int32]int32{}
+				return nil
+			}
+		}
+		return fmt.Errorf("get a producer id: %w", err)
+	})
 }
 
 // Add buffers a copy of a record, and returns its partition. With records.AnyPartition, the key selects the partition
@@ -62,9 +87,10 @@ func (p *Producer) Add(from *kgo.Record, partition int32, timestamp time.Time) i
 }
 
 // Flush sends the buffered records in as few batches as possible, and returns the first offset in each partition. After
-// an error, each batch may or may not be stored.
+// an error, each batch may or may not be stored, and the Producer must not be used again.
 func (p *Producer) Flush(ctx context.Context) (map[int32]int64, error) {
 	defer clear(p.waiting)
+	defer clear(p.batches)
 	p.Records, p.Bytes, p.Headers = 0, 0, 0
 	if sticky, ok := p.partitioner.(kgo.TopicPartitionerOnNewBatch); ok {
 		sticky.OnNewBatch()
@@ -96,14 +122,19 @@ func (p *Producer) Flush(ctx context.Context) (map[int32]int64, error) {
 // send sends one batch to each partition. stuck means that the error is transient, and a retry cannot duplicate
 // records.
 func (p *Producer) send(ctx context.Context, offsets map[int32]int64) (stuck bool, err error) {
-	partitions, batches, most := slices.Sorted(maps.Keys(p.waiting)), map[int32]record.Batch{}, p.most
+	partitions := slices.Sorted(maps.Keys(p.waiting))
 	for partition, waiting := range p.waiting {
-		batches[partition] = p.build(waiting[:min(len(waiting), most)])
+		if p.batches[partition] == nil {
+			p.batches[partition] = p.build(partition, waiting[:min(len(waiting), p.most)])
+		}
 	}
-	for i, stored := range p.leaders.produce(ctx, partitions, batches) {
+	for i, stored := range p.leaders.produce(ctx, partitions, p.batches) {
 		partition := partitions[i]
-		switch sent := min(len(p.waiting[partition]), most); {
+		switch sent := int(p.batches[partition].LastOffsetDelta()) + 1; {
 		case stored.Err == nil:
+			if delete(p.batches, partition); p.sequences != nil {
+				p.sequences[partition] = record.AddSequence(p.sequences[partition], int32(sent))
+			}
 			if _, told := offsets[partition]; !told {
 				offsets[partition] = stored.Offset
 			}
@@ -112,15 +143,18 @@ func (p *Producer) send(ctx context.Context, offsets map[int32]int64) (stuck boo
 			}
 		case sent > 1 && (errors.Is(stored.Err, kafka.MessageTooLarge) || errors.Is(stored.Err, kafka.RecordListTooLarge)):
 			p.most = min(p.most, sent/2)
+			delete(p.batches, partition)
 		default:
 			err = fmt.Errorf("write to partition %d of %s: %w", partition, p.leaders.Topic.Name, stored.Err)
-			if !notStored(stored.Err) {
+			if !notStored(stored.Err) && (p.sequences == nil || !transient(stored.Err)) {
 				return false, err
 			}
 		}
 	}
 	return err != nil, err
 }
+
+func transient(err error) bool { return errors.Is(err, ErrNoLeader) || kafka.CodeOf(err).Retriable() }
 
 // notStored reports whether an error is transient and guarantees that nothing was appended. NOT_LEADER_OR_FOLLOWER does
 // not qualify, because a broker can return it after appending.
@@ -130,16 +164,17 @@ func notStored(err error) bool {
 
 // build encodes records as a batch, compressed with the original codec of the first one. Otherwise, records that met
 // the source topic's size limit could exceed the destination's.
-func (p *Producer) build(waiting []*kgo.Record) record.Batch {
+func (p *Producer) build(partition int32, waiting []*kgo.Record) record.Batch {
 	codec := record.Codec(waiting[0].Attrs.CompressionType())
 	builder := p.builders[codec]
 	if builder == nil {
-		options := record.PlainProducer()
-		options.Codec = codec
-		builder = record.NewBuilder(options)
+		p.options.Codec = codec
+		builder = record.NewBuilder(p.options)
 		p.builders[codec] = builder
 	}
-	builder.Reset(0)
+	if builder.Reset(0); p.sequences != nil {
+		builder.SetBaseSequence(p.sequences[partition])
+	}
 	var headers []record.Header
 	for _, one := range waiting {
 		headers = headers[:0]

@@ -1,6 +1,7 @@
 package search
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,11 +18,16 @@ import (
 // maxBehind is how long a Tail may lag before it skips ahead to the end of each partition.
 const maxBehind = 10 * time.Second
 
+// unplaced is the position in a partition whose end could not be listed. A fetch finds it out of range as soon as the
+// partition has a leader.
+const unplaced = 1 << 62
+
 // Tail follows partitions as they are written.
 type Tail struct {
 	search  *Search
 	most    int
 	next    []Span // empty spans at the next offsets to read
+	began   time.Time
 	current time.Time
 	silent  map[int32]bool // partitions whose outage has been noted
 	held    map[int32]hold // partitions that have had an open transaction
@@ -34,15 +40,43 @@ type hold struct {
 	noted  bool
 }
 
+// Ends returns the positions from which a Tail follows new records, also in partitions that have no leader now.
+func (s *Search) Ends(ctx context.Context, partitions []int32) (spans []Span, err error) {
+	for i, end := range s.Log.Offsets(ctx, partitions, Latest) {
+		if errors.Is(end.Err, ErrNoLeader) {
+			end.Offset = unplaced
+		} else if end.Err != nil {
+			return nil, fmt.Errorf("partition %d: %w", partitions[i], end.Err)
+		}
+		spans = append(spans, Span{partitions[i], end.Offset, end.Offset})
+	}
+	return spans, nil
+}
+
 // Tail returns a Tail that follows each span's partition from the span's start. The argument most limits the matches
 // delivered per partition and fetch; the newest are kept.
 func (s *Search) Tail(spans []Span, most int) *Tail {
 	t := &Tail{search: s, most: most, next: slices.Clone(spans), current: time.Now(), silent: map[int32]bool{}}
-	t.held = map[int32]hold{}
+	t.began, t.held = t.current, map[int32]hold{}
 	for i := range t.next {
 		t.next[i].End = t.next[i].Start
 	}
 	return t
+}
+
+// Grow makes a Tail of all partitions also follow those that have been added, from their start.
+func (t *Tail) Grow(partitions int) {
+	first := int32(0)
+	if len(t.next) > 0 {
+		first = t.next[len(t.next)-1].Partition + 1
+	}
+	for partition := first; int(partition) < partitions; partition++ {
+		t.next = append(t.next, Span{Partition: partition})
+		t.silent[partition] = true // its leader needs a moment to create it
+	}
+	if int(first) < partitions {
+		t.search.note("The topic now has %d partitions, and this search follows them all.", partitions)
+	}
 }
 
 // Rest returns the positions at which the tail would resume.
@@ -102,8 +136,17 @@ func (t *Tail) watchHold(partition int32, chunk *Chunk) {
 	}
 }
 
-// regain returns where to resume after an out-of-range offset: the log start or the log end.
+// regain returns where to resume after an out-of-range offset: the log start or the log end. An unplaced partition
+// starts at the time when the Tail began, because producers write what they have buffered as soon as it has a leader.
 func (t *Tail) regain(ctx context.Context, from Span) (next int64, err error) {
+	if from.Start == unplaced {
+		end := t.search.Log.Offsets(ctx, []int32{from.Partition}, Latest)[0]
+		first := t.search.Log.Offsets(ctx, []int32{from.Partition}, t.began.UnixMilli())[0]
+		if first.Offset < 0 {
+			first.Offset = end.Offset
+		}
+		return first.Offset, cmp.Or(end.Err, first.Err)
+	}
 	if err := t.search.fit(ctx, &from); err != nil || from.Start < from.End {
 		return from.Start, err
 	}

@@ -2,9 +2,7 @@ package topics
 
 import (
 	"cmp"
-	"maps"
 	"net/http"
-	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -15,10 +13,6 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/settings"
 )
-
-// changeTimeoutMs is the timeout sent in Kafka requests that change topics. It is below the HTTP request's timeout, so
-// that the controller can report its own timeout first.
-const changeTimeoutMs = 20_000
 
 func create(r *http.Request, c *call.Caller) (done view.Done, err error) {
 	if err := c.NeedSome(r, access.Create, access.Topic); err != nil {
@@ -31,20 +25,7 @@ func create(r *http.Request, c *call.Caller) (done view.Done, err error) {
 	if err := settings.PlainNumbers(asked.Settings); err != nil {
 		return done, err
 	}
-	topic := kmsg.CreateTopicsRequestTopic{
-		Topic: asked.Name, NumPartitions: cmp.Or(asked.Partitions, -1), ReplicationFactor: cmp.Or(asked.Replicas, -1),
-	}
-	for _, name := range slices.Sorted(maps.Keys(asked.Settings)) {
-		topic.Configs = append(topic.Configs,
-			kmsg.CreateTopicsRequestTopicConfig{Name: name, Value: new(asked.Settings[name])})
-	}
-	response, err := call.Ask[*kmsg.CreateTopicsResponse](r.Context(), c, c.Here(), 7,
-		&kmsg.CreateTopicsRequest{Topics: []kmsg.CreateTopicsRequestTopic{topic}, TimeoutMillis: changeTimeoutMs})
-	if err != nil {
-		return done, err
-	}
-	answer, err := call.Only(response.Topics)
-	if err = cmp.Or(err, call.KafkaError(answer.ErrorCode, answer.ErrorMessage)); err != nil {
+	if err := c.CreateTopic(r.Context(), asked, false); err != nil {
 		return done, err
 	}
 	return call.Done("Created topic %s.", asked.Name)
@@ -64,7 +45,7 @@ func remove(r *http.Request, c *call.Caller) (done view.Done, err error) {
 		return done, err
 	}
 	response, err := call.Ask[*kmsg.DeleteTopicsResponse](r.Context(), c, c.Here(), 5,
-		&kmsg.DeleteTopicsRequest{TopicNames: []string{name}, TimeoutMillis: changeTimeoutMs})
+		&kmsg.DeleteTopicsRequest{TopicNames: []string{name}, TimeoutMillis: call.ChangeTimeoutMs})
 	if err != nil {
 		return done, err
 	}
@@ -85,7 +66,8 @@ func addPartitions(r *http.Request, c *call.Caller) (done view.Done, err error) 
 		return done, err
 	}
 	response, err := call.Ask[*kmsg.CreatePartitionsResponse](r.Context(), c, c.Here(), 3, &kmsg.CreatePartitionsRequest{
-		Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: name, Count: asked.Total}}, TimeoutMillis: changeTimeoutMs,
+		Topics:        []kmsg.CreatePartitionsRequestTopic{{Topic: name, Count: asked.Total}},
+		TimeoutMillis: call.ChangeTimeoutMs,
 	})
 	if err != nil {
 		return done, err

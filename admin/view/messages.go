@@ -21,15 +21,24 @@ type MessagesUpdate struct {
 	Error string `json:"error,omitempty"`
 }
 
-// WhereSummary counts the records for which the expression of a search had no result. They do not match. A search may
-// evaluate records beyond its page, and a backward search may evaluate them twice.
+// DownloadSummary is the last line of a download with `summary=true`. The file is what precedes it.
+type DownloadSummary struct {
+	Records int64         `json:"records"` // records in the file
+	Notes   []string      `json:"notes,omitempty"`
+	Where   *WhereSummary `json:"where,omitempty"` // with `where` or `fields`
+	End     string        `json:"end"`             // `done`, or `error` if the file is incomplete
+	Error   string        `json:"error,omitempty"`
+}
+
+// WhereSummary counts the records for which the expression of a search had no result. They do not match. The counts
+// end at the line's cursor, so those of a search's requests add up.
 type WhereSummary struct {
 	Records     int64 `json:"records"` // records that were evaluated
 	Missing     int64 `json:"missing"` // records in which a field was absent or null
 	TypeErrors  int64 `json:"type_errors"`
 	Undecodable int64 `json:"undecodable"`
-	// Describes the type errors, the undecodable records, and each field that no record had. Unless it is empty, the
-	// search may have missed records that the user wants.
+	// Describes the type errors, the undecodable records, and each field that no record had, including those of the
+	// requests before the cursor. Unless it is empty, the search may have missed records that the user wants.
 	Problems []string `json:"problems"`
 }
 
@@ -133,8 +142,10 @@ type Produced struct {
 
 // Replay is a request to copy the matches of a search to another topic.
 type Replay struct {
-	To      string `json:"to"`                // the destination topic, which must exist
-	Preview bool   `json:"preview,omitempty"` // only count the records
+	To      string `json:"to"`                // the destination topic
+	Preview bool   `json:"preview,omitempty"` // only count and check the records
+	// Create the destination if it does not exist, as `firn replay --create` does. It needs Create on that topic.
+	Create bool `json:"create,omitempty"`
 	// The `range` of a preview, to copy exactly the records that it counted; or of an interrupted replay, to continue it.
 	Range            string `json:"range,omitempty"`
 	RecordsPerSecond int64  `json:"records_per_second,omitempty"` // 0 is unlimited

@@ -71,6 +71,9 @@ func (b *Builder) Reset(baseOffset int64) {
 	b.baseTimestamp, b.maxTimestamp = NoTimestamp, NoTimestamp
 }
 
+// SetBaseSequence sets the sequence number of the batch's first record.
+func (b *Builder) SetBaseSequence(sequence int32) { b.opts.BaseSequence = sequence }
+
 // Append adds a record with the next offset.
 func (b *Builder) Append(timestamp int64, key, value []byte, headers ...Header) {
 	b.AppendAt(b.lastDelta+1, timestamp, key, value, headers...)

@@ -63,7 +63,7 @@ func (l *TopicLimits) Of(ctx context.Context, admin *kadm.Client, topic string) 
 		limit.Rules = RulesOf(resource.Configs)
 	}
 	if err == nil { // otherwise keep the default: the user may lack DescribeConfigs permission
-		limit.MaxBytes = maxMessageBytes(configs, topic)
+		limit.MaxBytes = MaxMessageBytes(configs, topic)
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -97,9 +97,9 @@ func (l *TopicLimits) Topics() []string {
 	return append([]string{}, slices.Sorted(maps.Keys(l.known))...)
 }
 
-// maxMessageBytes returns the topic's max.message.bytes, clamped to [MinBatchBytes, MaxBatchBytes], or
+// MaxMessageBytes returns the topic's max.message.bytes, clamped to [MinBatchBytes, MaxBatchBytes], or
 // defaultBatchBytes if configs lacks the setting.
-func maxMessageBytes(configs kadm.ResourceConfigs, topic string) int32 {
+func MaxMessageBytes(configs kadm.ResourceConfigs, topic string) int32 {
 	resource, err := configs.On(topic, nil)
 	if err != nil || resource.Err != nil {
 		return defaultBatchBytes

@@ -2,6 +2,7 @@ package records
 
 import (
 	"fmt"
+	"maps"
 	"math"
 	"strconv"
 	"strings"
@@ -50,6 +51,22 @@ func AssumedRules() TopicRules {
 	r := RulesOf(nil)
 	r.Assumed, r.RetentionMs = true, (7 * 24 * time.Hour).Milliseconds()
 	return r
+}
+
+// HistoryConfigs returns the topic settings for keeping old records indefinitely, overridden by the settings in chosen.
+// ownTimestamps is true if the records carry their original timestamps. maxBytes is the max.message.bytes of the topic
+// that they come from, or 0.
+func HistoryConfigs(ownTimestamps bool, maxBytes int32, chosen map[string]string) map[string]string {
+	const defaultMaxBytes = 1048588
+	configs := map[string]string{"retention.ms": "-1", "retention.bytes": "-1"}
+	if ownTimestamps {
+		configs["message.timestamp.type"] = "CreateTime"
+	}
+	if maxBytes > defaultMaxBytes {
+		configs["max.message.bytes"] = fmt.Sprint(maxBytes)
+	}
+	maps.Copy(configs, chosen)
+	return configs
 }
 
 // UncheckedNote returns the note for a user who writes records with their own timestamps under AssumedRules.

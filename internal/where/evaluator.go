@@ -40,6 +40,7 @@ type Evaluator struct {
 	matched bool     // some record has
 	first   [2]error // the first type error, and the first undecodable record
 
+	inOrder   bool
 	watched   []*watched
 	histories map[topicPartition]*history
 	current   *history

@@ -15,7 +15,15 @@ import (
 )
 
 // A field that is null, or absent from some records, is ordinary. Two things are not: a topic that never has the field,
-// and a partition in which it begins or ends. Only commands look for them, since they read partitions in offset order.
+// and a partition in which it begins or ends. Looking for them requires reading partitions in offset order.
+
+// ReadsInOrder makes an Evaluator with Limits collect Notes, as others always do. Its memory then grows with the
+// number of partitions. e may be nil.
+func (e *Evaluator) ReadsInOrder() {
+	if e != nil {
+		e.inOrder = true
+	}
+}
 
 // watched is a field of the expression.
 type watched struct {
@@ -26,9 +34,6 @@ type watched struct {
 
 // watch returns code that reads a path and notes whether the record has it.
 func (e *Evaluator) watch(text string, p path) (code, *watched) {
-	if e.options.Limits != nil {
-		return p.value, nil
-	}
 	at := slices.IndexFunc(e.watched, func(w *watched) bool { return w.text == text })
 	if at < 0 {
 		at, e.watched = len(e.watched), append(e.watched, &watched{text: text})
@@ -64,7 +69,7 @@ type presence struct {
 
 // observe adds the current record to the history of its partition. tally may be nil.
 func (e *Evaluator) observe(tally *Tally, matches, null bool) {
-	if e.options.Limits != nil {
+	if e.options.Limits != nil && !e.inOrder {
 		return
 	}
 	h := e.historyOf(topicPartition{e.topic(), e.record.Partition}, tally)

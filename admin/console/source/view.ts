@@ -613,6 +613,14 @@ export type MessagesUpdate = {
   error?: string;
 };
 
+export type DownloadSummary = {
+  records: number;
+  notes?: string[];
+  where?: (WhereSummary | null);
+  end: string;
+  error?: string;
+};
+
 export type WhereSummary = {
   records: number;
   missing: number;
@@ -698,6 +706,7 @@ export type Produced = {
 export type Replay = {
   to: string;
   preview?: boolean;
+  create?: boolean;
   range?: string;
   records_per_second?: number;
   keep_partitions?: boolean;

@@ -1,13 +1,10 @@
 package consume
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -119,35 +116,12 @@ func (d *decoder) field(f *decodedField, record *kgo.Record, data []byte) ([]byt
 	if f.registries[record.Topic] == nil {
 		f.registries[record.Topic] = schema.NewReversible(d.client.ForTopic(record.Topic))
 	}
-	decoded, err := f.registries[record.Topic].Decode(d.ctx, frame)
-	if other, found := frame.Instead(err); found {
-		frame = other
-		decoded, err = f.registries[record.Topic].Decode(d.ctx, frame)
-	}
-	if err == nil && decoded.Kind == schema.JSONSchema {
-		decoded.JSON, err = oneLine(decoded.JSON)
-	} else if decoded.Replaced {
-		err = schema.ErrNotUTF8
-	}
+	text, named, err := selector.Printable(d.ctx, f.registries[record.Topic].Decode, frame)
 	if err != nil {
 		return data, nil, d.failed(fmt.Errorf("failed to decode the %s of %s partition %d offset %d: %w", f.name,
 			record.Topic, record.Partition, record.Offset, err))
 	}
-	named := &records.Schema{ID: frame.ID.Number, Message: decoded.Message}
-	if named.ID == 0 {
-		named.GUID = frame.ID.String()
-	}
-	return decoded.JSON, named, nil
-}
-
-// oneLine removes the line breaks that a producer may have put into JSON.
-func oneLine(text []byte) ([]byte, error) {
-	if !utf8.Valid(text) {
-		return nil, schema.ErrNotUTF8
-	}
-	var compact bytes.Buffer
-	err := json.Compact(&compact, text)
-	return compact.Bytes(), err
+	return text, named, nil
 }
 
 // connect opens the schema registry on its first call. If that fails, it returns the error if decoding is required, and

@@ -54,20 +54,9 @@ func (j *job) findTopic(client *cli.Session) (exists bool, err error) {
 	return false, nil
 }
 
-// HistoryConfigs returns the topic settings for keeping old records indefinitely, overridden by the settings in chosen.
-// ownTimestamps is true if the records carry their original timestamps.
-func HistoryConfigs(ownTimestamps bool, chosen map[string]string) map[string]string {
-	configs := map[string]string{"retention.ms": "-1", "retention.bytes": "-1"}
-	if ownTimestamps {
-		configs["message.timestamp.type"] = "CreateTime"
-	}
-	maps.Copy(configs, chosen)
-	return configs
-}
-
 // createTopic creates and describes the topic. A dry run only asks the cluster which settings it would have.
 func (j *job) createTopic(client *cli.Session, found survey) error {
-	configs := HistoryConfigs(!found.oldest.IsZero(), j.configs)
+	configs := records.HistoryConfigs(!found.oldest.IsZero(), 0, j.configs)
 	partitions := j.partitions
 	if partitions == -1 && found.partition != records.AnyPartition {
 		partitions = found.partition + 1

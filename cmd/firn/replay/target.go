@@ -62,17 +62,15 @@ func (j *job) createTarget(client *cli.Session) error {
 	if err := j.checkScratchDir(); err != nil {
 		return err
 	}
-	const maxBytes, defaultMaxBytes = "max.message.bytes", 1048588
-	configs := importer.HistoryConfigs(!j.newTimestamps, j.configs)
-	if source := j.source.Client; source != nil && configs[maxBytes] == "" {
+	var maxBytes int32
+	if source := j.source.Client; source != nil && j.configs["max.message.bytes"] == "" {
 		limit, err := records.NewTopicLimits(0).Of(source.Ctx, source.Admin, j.source.Topic)
 		if err != nil {
 			return err
 		}
-		if limit.MaxBytes > defaultMaxBytes {
-			configs[maxBytes] = fmt.Sprint(limit.MaxBytes)
-		}
+		maxBytes = limit.MaxBytes
 	}
+	configs := records.HistoryConfigs(!j.newTimestamps, maxBytes, j.configs)
 	notes, err := topic.Create(client, j.to, int32(j.source.Partitions), j.replicas, configs)
 	if err != nil {
 		return err
