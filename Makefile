@@ -198,7 +198,7 @@ PRETTIER := $(CONSOLE)/node_modules/.bin/prettier --print-width 120 --object-wra
 JOURNEYS := LC_ALL=en_US.UTF-8 node --test --test-concurrency=2 --test-reporter=spec
 
 .PHONY: console
-console: build console-tools ## check the console's bundle and types, and run its browser tests (FIRN_CHROMIUM=program)
+console: build versitygw console-tools ## check the console's bundle and types, and run its browser tests (FIRN_CHROMIUM=program)
 	$(GO) -C $(BUNDLER) test -count=1 .
 	$(PRETTIER) --check || { echo "make console-format lays them out"; exit 1; }
 	$(TSC) --noEmit -p admin/console/source

@@ -1,15 +1,14 @@
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
 import {
   button,
   column,
+  downloaded,
   examineThemes,
   field,
   fill,
   journey,
   jsonLines,
   lazily,
-  link,
   sees,
   serve,
   shows,
@@ -46,8 +45,7 @@ journey(
     await shows(colleague, "Messages", "amount", [230, 220, 210]);
     await colleague.close();
 
-    const [download] = await Promise.all([page.waitForEvent("download"), link(page, "Download as CSV").click()]);
-    const lines = readFileSync(await download.path(), "utf8").split(/\r?\n/);
+    const lines = String(await downloaded(page, "Download as CSV")).split(/\r?\n/);
     assert.deepEqual(lines, ["amount,note", "210,", "220,", `230,"'=1+1"`, ""]);
   },
 );

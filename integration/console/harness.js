@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { existsSync, mkdtempSync, rmSync } from "node:fs";
+import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { createRequire } from "node:module";
 import { tmpdir } from "node:os";
 import { delimiter, join } from "node:path";
@@ -180,6 +180,12 @@ export const sees = (within, text) => within.getByText(text).filter({ visible: t
 export async function fill(within, fields, press) {
   for (const [label, value] of Object.entries(fields)) await field(within, label).fill(value);
   if (press) await button(within, press).click();
+}
+
+/** downloaded presses a button, and gives the file that the page saves. */
+export async function downloaded(page, name) {
+  const [download] = await Promise.all([page.waitForEvent("download"), button(page, name).click()]);
+  return readFileSync(await download.path());
 }
 
 /** column is the texts under a heading of a table. */

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
 import {
   button,
   column,
   dialog,
+  downloaded,
   examineThemes,
   field,
   fill,
@@ -21,10 +21,6 @@ const range = (from, count, step = 1) => Array.from({ length: count }, (_, i) =>
 const offsets = (page, want) => shows(page, "Messages", "Offset", want);
 const open = (page, offset) => button(page, `Open offset ${offset} of partition 0`).click();
 const whole = (page, name) => dialog(page).getByRole("group", { name, exact: true });
-const downloaded = async (page, name) => {
-  const [download] = await Promise.all([page.waitForEvent("download"), link(page, name).click()]);
-  return readFileSync(await download.path());
-};
 
 const shop = lazily(async () => {
   const broker = await serve();
@@ -141,11 +137,15 @@ journey("a replay of records that the destination would delete must be forced", 
   await page.goto("#/topics/history?start=oldest");
   await button(page, "Replay").click();
   await fill(dialog(page), { "Destination topic": "recent" }, "Preview");
+  await button(page, "Copy 1 record").waitFor();
   await field(page, "Keep timestamps").check();
-  await button(page, "Copy 1 record").click();
+  await button(page, "Preview").click();
   await sees(dialog(page), /or force the replay/);
   assert.equal(await broker.firn("consume recent"), "");
   await field(page, "Force, even if the destination would delete or misread records").check();
+  assert.equal(await dialog(page).getByRole("alert").count(), 0);
+  await button(page, "Preview").click();
+  await sees(dialog(page).locator(".warning"), "can delete a record of 2013-01-31");
   await button(page, "Copy 1 record").click();
   await sees(page, "Copied 1 record to recent.");
 });

@@ -22,12 +22,14 @@ type Options = { body?: unknown; signal?: AbortSignal };
 
 const unreachable = "The broker is not responding. Check that it is running and reachable from this machine.";
 
+export const lost = "The connection to the broker was lost.";
+
 /** link makes an API path relative to the page, which a proxy may serve under a path prefix. */
 export const link = (path: string) => `.${path}`;
 
 export const reason = (error: unknown) => (error instanceof Error ? error.message : String(error));
 
-async function send(method: string, path: string, { body, signal }: Options): Promise<Response> {
+export async function send(method: string, path: string, { body, signal }: Options): Promise<Response> {
   const headers = { [HeaderConsole]: "1", ...(body === undefined ? {} : { "Content-Type": "application/json" }) };
   const answer = await fetch(link(path), {
     method,
@@ -62,7 +64,7 @@ export async function* lines<T extends { end?: string; error?: string }>(
     const { value } = await reader.read().catch(() => ({ value: undefined }));
     options.signal?.throwIfAborted();
     if (value === undefined && ended) return;
-    if (value === undefined) throw new Error("The connection to the broker was lost.");
+    if (value === undefined) throw new Error(lost);
     const complete = value.split("\n");
     complete[0] = rest + complete[0];
     rest = complete.pop()!;

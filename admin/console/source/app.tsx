@@ -26,6 +26,7 @@ import "./style/frame.css";
 import "./style/table.css";
 import "./style/parts.css";
 import "./style/screens.css";
+import "./style/messages.css";
 import "./style/schemas.css";
 
 function Chosen() {

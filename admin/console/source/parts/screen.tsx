@@ -3,7 +3,7 @@ import { signal } from "@preact/signals";
 import type { ComponentChildren } from "preact";
 import { useEffect, useId } from "preact/hooks";
 import { type Asked, revision } from "../api";
-import { href } from "../route";
+import { href, type Query } from "../route";
 import type { Action } from "../view";
 import { Prose, type Tone } from "./text";
 
@@ -54,12 +54,17 @@ export function Section({ title, actions, children }: Children & { title: string
   );
 }
 
-/** Tabs are links below a path. The first is the path itself. */
-export function Tabs({ path, names, chosen }: { path: string[]; names: string[]; chosen: string }) {
+type TabsProps = { path: string[]; names: string[]; chosen: string; query?: Query };
+
+/** Tabs are links below a path. The first is the path itself, with the query. */
+export function Tabs({ path, names, chosen, query }: TabsProps) {
   return (
     <nav class="tabs" aria-label="Tabs">
       {names.map((name, i) => (
-        <a href={href(i ? [...path, name.toLowerCase()] : path)} aria-current={name === chosen ? "page" : undefined}>
+        <a
+          href={i ? href([...path, name.toLowerCase()]) : href(path, query)}
+          aria-current={name === chosen ? "page" : undefined}
+        >
           {name}
         </a>
       ))}

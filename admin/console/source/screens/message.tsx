@@ -1,7 +1,7 @@
 // One message. Keys and values are only ever text nodes.
 import type { ComponentChild } from "preact";
 import { useState } from "preact/hooks";
-import { link, useDocument } from "../api";
+import { reason, send, useDocument } from "../api";
 import { count, hexDump, size, tokens, visible } from "../format";
 import { Dialog } from "../parts/dialog";
 import { Choice } from "../parts/form";
@@ -10,6 +10,7 @@ import { Table } from "../parts/table";
 import { Badge, Prose, Time } from "../parts/text";
 import { address, go, here, href, route } from "../route";
 import * as view from "../view";
+import { save } from "./messages_download";
 
 /** Character limits: rowChars in a table row, and firstChars for highlighting and for a dialog until expanded. */
 const rowChars = 300;
@@ -72,6 +73,10 @@ export function MessageDialog({ topic, place }: { topic: string; place: string }
   const path = address(view.PathMessages, [topic, partition, offset]);
   const { isolation } = route.value.query;
   const asked = useDocument<view.Message>(address(path, [], { format, isolation }));
+  const download = async (field: string) => {
+    const answer = await send("GET", address(path, [field], { isolation }), {});
+    save(await answer.blob(), `${topic}-${partition}-${offset}.${field}`);
+  };
   return (
     <Dialog
       title={`Offset ${offset} of partition ${partition}`}
@@ -101,8 +106,8 @@ export function MessageDialog({ topic, place }: { topic: string; place: string }
                 <Neighbours topic={topic} message={message} />
               </div>
             </div>
-            <Whole name="Key" content={message.key} path={address(path, ["key"], { isolation })} />
-            <Whole name="Value" content={message.value} path={address(path, ["value"], { isolation })} />
+            <Whole name="Key" content={message.key} download={download} />
+            <Whole name="Value" content={message.value} download={download} />
             {message.header_count > 0 && <Headers message={message} />}
           </>
         )}
@@ -114,17 +119,16 @@ export function MessageDialog({ topic, place }: { topic: string; place: string }
 function Neighbours({ topic, message }: { topic: string; message: view.Message }) {
   const { key, partition, offset } = message;
   const { start, time, until } = route.value.query;
-  const exactly = `^${key.text.replace(/[\\.+*?()|[\]{}^$]/g, "\\$&")}$`;
+  const exactly = {
+    [view.FormatText]: { key: key.text, exact: "true" },
+    [view.FormatHex]: { key: key.text, exact: "true", key_encoding: "hex" },
+  }[key.format];
   return (
     <>
-      {key.format === view.FormatText && key.bytes > 0 && key.bytes <= rowChars && (
+      {exactly && key.bytes > 0 && key.bytes <= rowChars && (
         <a
           class="button small"
-          href={href(["topics", topic], {
-            ...(start === "time" && { start, time, until }),
-            key: exactly,
-            regex: "true",
-          })}
+          href={href(["topics", topic], { ...(start === "time" && { start, time, until }), ...exactly })}
         >
           Find this key
         </a>
@@ -136,7 +140,10 @@ function Neighbours({ topic, message }: { topic: string; message: view.Message }
   );
 }
 
-function Whole({ name, content, path }: { name: string; content: view.Content; path: string }) {
+type WholeProps = { name: string; content: view.Content; download: (field: string) => Promise<void> };
+
+function Whole({ name, content, download }: WholeProps) {
+  const [failure, setFailure] = useState("");
   const [all, setAll] = useState(false);
   const text = all ? content.text : content.text.slice(0, firstChars);
   const hex = content.format === view.FormatHex;
@@ -155,13 +162,21 @@ function Whole({ name, content, path }: { name: string; content: view.Content; p
             </small>
             <div class="buttons">
               {!content.cut && <Copy text={content.text}>Copy {noun}</Copy>}
-              <a class="button small" download href={link(path)}>
+              <button
+                class="small"
+                onClick={() => (setFailure(""), download(noun).catch((e) => setFailure(reason(e))))}
+              >
                 Download {noun}
-              </a>
+              </button>
             </div>
           </>
         )}
       </div>
+      {failure && (
+        <Note tone="bad">
+          The download failed. <Prose text={failure} />
+        </Note>
+      )}
       {content.note && (
         <Note tone="warning">
           <Prose text={content.note} />

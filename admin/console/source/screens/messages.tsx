@@ -1,40 +1,41 @@
+import { signal } from "@preact/signals";
 import { useEffect, useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
-import { link, mayChange } from "../api";
+import { mayChange, session } from "../api";
 import { count, size } from "../format";
 import { opens } from "../parts/dialog";
 import type { Values } from "../parts/form";
 import { Act, Copy, Note } from "../parts/screen";
 import { Meter, Prose, Time } from "../parts/text";
-import { address, go, href, route } from "../route";
+import { go, href, route } from "../route";
 import * as view from "../view";
 import { MessageDialog } from "./message";
-import { SearchForm, timesOf } from "./messages_form";
+import { useDownloads } from "./messages_download";
+import { queryOf, SearchForm } from "./messages_form";
 import { Histogram } from "./messages_histogram";
+import { Replay } from "./messages_replay";
 import { Rows } from "./messages_rows";
 import { Search, searchNames } from "./messages_search";
-import { produced, Replay } from "./messages_write";
+import { produced } from "./messages_write";
 
 /** announceMs is the minimum time between screen reader announcements. */
 const announceMs = 5000;
+
+const latest = signal<{ user?: string; topic: string; search: Values }>();
+
+/** latestSearch is the search to return to from the other tabs of a topic. */
+export function latestSearch(topic: string): Values | undefined {
+  const { value } = latest;
+  return value?.topic === topic && value.user === session.value?.principal ? value.search : undefined;
+}
 
 export function Messages({ topic }: { topic: view.Topic }) {
   const { name, partitions } = topic.summary;
   const { query } = route.value;
   const wanted: Values = Object.fromEntries(searchNames.map((part) => [part, query[part]]));
   const [round, setRound] = useState(0);
-  const search = useMemo(() => {
-    const { time = wanted.time, until = wanted.until } = timesOf(wanted);
-    const start = wanted.start === "time" ? "oldest" : wanted.start;
-    const times = { time: undefined, until: undefined, window_since: time, window_until: until };
-    const exact = wanted.exact && {
-      key: undefined,
-      header: undefined,
-      exact_key: wanted.key,
-      exact_header: wanted.header,
-    };
-    return new Search(name, { ...wanted, start, ...times, ...exact, exact: undefined, histogram: undefined });
-  }, [JSON.stringify(wanted), round, produced.value]);
+  const search = useMemo(() => new Search(name, queryOf(wanted)), [JSON.stringify(wanted), round, produced.value]);
   useLayoutEffect(() => {
+    latest.value = { user: session.value?.principal, topic: name, search: wanted };
     const onKey = (event: KeyboardEvent) =>
       event.key === "Escape" && !document.querySelector("dialog") && search.stop();
     addEventListener("keydown", onKey);
@@ -68,11 +69,17 @@ export function Messages({ topic }: { topic: view.Topic }) {
 /** Failure shows an error. That of an expression continues with the expression, and a line that points into it. */
 function Failure({ text }: { text: string }) {
   const [cause = "", ...place] = text.split("\n");
+  const excerpt = useRef<HTMLPreElement>(null);
+  useLayoutEffect(() => {
+    const pre = excerpt.current;
+    const caret = place.at(-1)?.length ?? 0;
+    pre?.scrollTo((pre.scrollWidth * caret) / Math.max(...place.map((line) => line.length)) - pre.clientWidth / 2, 0);
+  }, [text]);
   return (
     <Note tone="bad">
       <Prose text={cause} />
       {place.length > 0 && (
-        <pre class="place" tabIndex={0}>
+        <pre ref={excerpt} class="place" tabIndex={0}>
           {place.join("\n")}
         </pre>
       )}
@@ -146,35 +153,33 @@ function Foot({ search }: { search: Search }) {
   const { topic, query, live, found } = search;
   const state = search.state.value;
   const shown = search.rows.value.length;
-  const download = (as?: string) => link(address(view.PathMessages, [topic, "download"], { ...query, as }));
+  const downloads = useDownloads(search);
   return (
-    <div class="toolbar foot">
-      {!live && found > 0 && search.hasMore && (
-        <button aria-disabled={state === "running"} onClick={() => state === "running" || search.run()}>
-          More
-        </button>
-      )}
-      {found > shown && <span class="soft">The last {count(shown)} are shown.</span>}
-      <div class="buttons">
-        {search.command.value && <Copy text={search.command.value}>Copy as command</Copy>}
-        {!live && found > 0 && (
-          <>
-            <a class="button small" download href={download()}>
-              Download all
-            </a>
-            <a class="button small" download href={download("csv")}>
-              Download as CSV
-            </a>
-            <Act
-              may={mayChange()}
-              kind="small"
-              onClick={opens(<Replay topic={topic} query={{ ...query, fields: undefined }} />)}
-            >
-              Replay
-            </Act>
-          </>
+    <>
+      <div class="toolbar foot">
+        {!live && found > 0 && search.hasMore && (
+          <button aria-disabled={state === "running"} onClick={() => state === "running" || search.run()}>
+            More
+          </button>
         )}
+        {found > shown && <span class="soft">The last {count(shown)} are shown.</span>}
+        <div class="buttons">
+          {search.command.value && <Copy text={search.command.value}>Copy as command</Copy>}
+          {!live && found > 0 && (
+            <>
+              {downloads.buttons}
+              <Act
+                may={mayChange()}
+                kind="small"
+                onClick={opens(<Replay topic={topic} query={{ ...query, fields: undefined }} />)}
+              >
+                Replay
+              </Act>
+            </>
+          )}
+        </div>
       </div>
-    </div>
+      {downloads.report}
+    </>
   );
 }

@@ -1,13 +1,25 @@
 // The message search form. The URL holds the search, and the form only updates the URL.
-import { useLayoutEffect, useState } from "preact/hooks";
+import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { time } from "../format";
 import { Check, Choice, Field, type Values } from "../parts/form";
 import { Note } from "../parts/screen";
 import { utc } from "../parts/text";
+import type { Query } from "../route";
 import type { Topic } from "../view";
 import { examples, isRelative, parseWhen, typedForm } from "../when";
 
 const starts = { newest: "Newest", oldest: "Oldest", offset: "Offset", time: "Time", live: "Live" };
+
+const keyEncodings: (string | [string, string])[] = [
+  ["", "text"],
+  "hex",
+  "base64",
+  "short",
+  "int",
+  "long",
+  "float",
+  "double",
+];
 
 const switches = [
   ["exact", "true", "Exact key and header"],
@@ -20,10 +32,31 @@ const switches = [
 type Times = { time?: number; until?: number };
 
 /** timesOf parses a search's range. An end date includes its whole day; an end without a date uses the start's. */
-export function timesOf({ time = "", until = "" }: Values, near?: number): Times {
-  const setting = { now: Date.now(), utc: utc.peek(), near };
+function timesOf({ time = "", until = "" }: Values, near?: number, inUTC = utc.peek()): Times {
+  const setting = { now: Date.now(), utc: inUTC, near };
   const from = parseWhen(time, setting);
   return { time: from, until: parseWhen(until, { ...setting, near: from ?? near, day: from, end: true }) };
+}
+
+/** queryOf converts the search in the page's URL to the API's parameters. */
+export function queryOf({ exact, histogram: _, ...search }: Values): Query {
+  const { time = search.time, until = search.until } = timesOf(search);
+  const start = search.start === "time" ? "oldest" : search.start;
+  const times = { time: undefined, until: undefined, window_since: time, window_until: until };
+  return { ...search, start, ...times, ...(exact && exactly(search)) };
+}
+
+/** exactly matches the whole key and header. The API's exact filters compare bytes, so ignoring case takes patterns. */
+function exactly({ key, key_encoding, header, value, regex, ignore_case }: Values): Query {
+  if (!ignore_case) return { key: undefined, header: undefined, exact_key: key, exact_header: header };
+  const literally = (text: string) => text.replace(/[\\.+*?()|[\]{}^$]/g, "\\$&");
+  const whole = (text: string) => `^${literally(text)}$`;
+  return {
+    regex: "true",
+    ...(key_encoding ? { key: undefined, exact_key: key } : { key: key && whole(key) }), // only text has a case
+    header: header?.replace(/=(.*)/s, (_, text) => `=${whole(text)}`),
+    value: value && (regex ? value : literally(value)),
+  };
 }
 
 /** withTimes reformats a search's absolute times. Relative times stay as typed. */
@@ -50,7 +83,14 @@ export function SearchForm({ topic, search, onSearch }: Props) {
   const typed = () => withTimes(search, timesOf(search), (at) => typedForm(at, utc.value));
   const [draft, setDraft] = useState(typed);
   const [problem, setProblem] = useState("");
-  useLayoutEffect(() => (setDraft(typed()), setProblem("")), [JSON.stringify(search), utc.value]);
+  useLayoutEffect(() => (setDraft(typed()), setProblem("")), [JSON.stringify(search)]);
+  // Another time zone keeps what has been typed, with the same instants.
+  const zone = useRef(utc.value);
+  useLayoutEffect(() => {
+    const [from, to] = [zone.current, utc.value];
+    if (from !== to) setDraft((d) => withTimes(d, timesOf(d, near, from), (at) => typedForm(at, to)));
+    zone.current = to;
+  }, [utc.value]);
   const start = draft.start ?? "newest";
 
   const submit = (from: Values) => {
@@ -115,6 +155,7 @@ export function SearchForm({ topic, search, onSearch }: Props) {
       </div>
       <div class="row">
         <Field label="Key" {...bound("key")} placeholder={draft.exact ? "equals…" : contains} search />
+        <Field label="Key encoding" {...bound("key_encoding")} options={keyEncodings} />
         <Field label="Value" {...bound("value")} placeholder={contains} />
         <Field label="Header" {...bound("header")} placeholder="name or name=text" />
         {(topic.partitions.length > 1 || search.partition) && (

@@ -12,7 +12,7 @@ export function Rows({ search, several }: { search: Search; several: boolean }) 
   const rows = search.rows.value;
   if (rows.length === 0) return <Nothing search={search} />;
   return (
-    <div class="table messages">
+    <div class={search.fields.length > 0 ? "table messages chosen" : "table messages"}>
       <table aria-label="Messages">
         <thead>
           <tr>

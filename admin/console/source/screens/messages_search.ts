@@ -13,6 +13,7 @@ export const searchNames = [
   "max_lateness",
   "partition",
   "key",
+  "key_encoding",
   "value",
   "header",
   "exact",
@@ -41,12 +42,16 @@ export class Search {
   /** problems says why the expression or the fields do not fit the records. missing counts those that lack a field. */
   readonly problems = signal<string[]>([]);
   missing = 0;
+  /** decoded is true once a row has had a schema. */
+  decoded = false;
   readonly command = signal("");
   /** found counts all rows received, including dropped ones. skipped counts the rows that a live search omitted. */
   found = 0;
   skipped = 0;
   readonly live: boolean;
   private cursor?: string;
+  /** before has the totals of the whole search up to the cursor. A request counts only its own part. */
+  private before = { missing: 0, skipped: 0, bytes: 0, offsets: 0 };
   private running?: AbortController;
 
   constructor(
@@ -77,13 +82,9 @@ export class Search {
       let end: string | undefined;
       do {
         const path = address(PathMessages, [this.topic], { ...this.query, limit: pageRows, cursor: this.cursor });
-        const [skippedBefore, missingBefore] = [this.skipped, this.missing];
-        const earlier = this.problems.value;
+        const { before } = this;
         for await (const update of lines<MessagesUpdate>("GET", path, { signal })) {
-          this.skipped = skippedBefore + update.progress.skipped;
-          this.missing = missingBefore + (update.where?.missing ?? 0);
-          if (update.where) this.problems.value = update.where.problems?.length ? update.where.problems : earlier;
-          batch(() => this.take(update));
+          batch(() => this.take(update, before));
           end = update.end;
         }
       } while (this.live && end === EndBudget);
@@ -99,10 +100,19 @@ export class Search {
     if (this.state.value === "running") this.state.value = "stopped";
   }
 
-  private take({ messages, progress, notes, command, cursor }: MessagesUpdate) {
+  private take({ messages, progress, notes, where, command, cursor }: MessagesUpdate, before: Search["before"]) {
     this.found += messages.length;
-    if (cursor !== undefined || messages.length > 0) this.cursor = cursor;
-    this.progress.value = progress;
+    this.skipped = before.skipped + progress.skipped;
+    this.missing = before.missing + (where?.missing ?? 0);
+    this.decoded ||= messages.some(({ key, value }) => [key, value].some((it) => it.schema_id ?? it.schema_guid));
+    const [bytes, offsets] = [before.bytes + progress.bytes, before.offsets + progress.offsets];
+    if (cursor !== undefined || messages.length > 0) {
+      this.cursor = cursor;
+      this.before = { missing: this.missing, skipped: this.skipped, bytes, offsets };
+    }
+    const [total_bytes, total_offsets] = [before.bytes + progress.total_bytes, before.offsets + progress.total_offsets];
+    this.progress.value = { ...progress, bytes, offsets, total_bytes, total_offsets };
+    if (where) this.problems.value = where.problems;
     this.command.value ||= command ?? "";
     if (notes) this.notes.value = [...new Set([...this.notes.value, ...notes])].slice(-10);
     if (messages.length === 0) return;

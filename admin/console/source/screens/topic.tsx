@@ -9,7 +9,7 @@ import { address, href } from "../route";
 import * as view from "../view";
 import { aclColumns } from "./access_rules";
 import { GroupTable } from "./groups";
-import { Messages } from "./messages";
+import { latestSearch, Messages } from "./messages";
 import { Produce } from "./messages_write";
 import { Settings } from "./topic_settings";
 import { IcebergTable } from "./topic_table";
@@ -50,7 +50,7 @@ export function Topic({ name, tab }: { name: string; tab?: string }) {
               </Note>
             )}
             {topic.table && <IcebergTable table={topic.table} />}
-            <Tabs path={["topics", name]} names={tabs} chosen={chosen} />
+            <Tabs path={["topics", name]} names={tabs} chosen={chosen} query={latestSearch(name)} />
             <Tab topic={topic} chosen={chosen} />
           </>
         )}
