@@ -22,6 +22,9 @@ func (e *Evaluator) asTimes(a, b ref.Val) (_, _ ref.Val) {
 // forComparison is like asTimes, and also converts two texts if both are times. Their order as text would depend on
 // their offsets and on the digits of their fractions.
 func (e *Evaluator) forComparison(a, b ref.Val) (_, _ ref.Val) {
+	if isNumber(a) && isNumber(b) {
+		return a, b
+	}
 	if startsLikeDate(a) && startsLikeDate(b) {
 		if first, second := e.asTime(a), e.asTime(b); first.Type() == second.Type() {
 			return first, second
