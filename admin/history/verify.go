@@ -172,5 +172,6 @@ func adviceOn(f *verify.Finding) string {
 		return ""
 	}
 	return "The leader uploads what an in-sync replica still has. If an object stays damaged, put it back from a backup " +
-		"or an earlier object version, and verify again. To give its records up, use `firn topic trim` and `firn undo drop`."
+		"or an earlier object version, and verify again. To give up its records and all earlier ones, use " +
+		"`firn topic trim` and `firn undo drop`."
 }

@@ -20,7 +20,7 @@ type RestorePreview struct {
 	// names and sizes of all objects, but not their contents.
 	VerifiedAt int64 `json:"verified_at"`
 	Damaged    int   `json:"damaged_objects"`   // number of objects known to be missing or corrupt, over all pages
-	Directory  bool  `json:"directory"`         // whether the bucket is a directory, which may be lost with the node's disks
+	Directory  bool  `json:"directory"`         // whether the bucket is a directory, which may be lost with the disks
 	ReadAt     int64 `json:"read_at"`           // when the bucket was read; -1 in an estimate
 	Unreadable int64 `json:"unreadable,string"` // sum of `unreadable` over all pages
 	// The first 100 objects that a restore could not read, and partitions that could not be checked.
