@@ -189,7 +189,10 @@ var imports = []importRow{
 	{packages: "table/connect", may: "table/columns", never: "github.com/parquet-go net os"},
 	{packages: "table/typed", may: "table/columns table/connect", testsMay: "table/parquetfile table/rowfile table/typed/typedtest", never: "github.com/parquet-go net os"},
 	{packages: "table/exclude", may: "table/columns table/connect table/typed", never: "github.com/parquet-go net os"},
-	{packages: "table/source", may: "broker/record tiering/bulk tiering/segment", never: pebbleAndRaft + " " + buckets + " net os"},
+	{
+		packages: "table/source", may: "broker/record tiering/bulk tiering/segment", testsMay: "tiering/objectstore",
+		never: pebbleAndRaft + " " + buckets + " net os",
+	},
 	{packages: "table/spill", never: "github.com/parquet-go net os"},
 	{
 		packages: "table/rewrite", never: pebbleAndRaft + " " + buckets + " net os",

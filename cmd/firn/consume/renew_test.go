@@ -141,13 +141,22 @@ type loaded struct {
 
 func load(t *testing.T, source *bucketSource) *loaded {
 	t.Helper()
+	return loadWith(t, source, func() {})
+}
+
+// loadWith calls each before it prints a record.
+func loadWith(t *testing.T, source *bucketSource, each func()) *loaded {
+	t.Helper()
 	output, err := records.NewOutput(cli.FormatJSON, records.OutputForm{})
 	if err != nil {
 		t.Fatal(err)
 	}
 	spans := map[int32]records.Span{0: {End: historyEnd}, 1: {End: historyEnd}}
 	reading := NewReading(TopicSpans{"history": spans}, 0)
-	reading.Output = output
+	reading.Output = func(dst []byte, partition *kgo.FetchPartition, record *kgo.Record) ([]byte, error) {
+		each()
+		return output(dst, partition, record)
+	}
 	marks := &bookmark{file: filepath.Join(t.TempDir(), "marks.json")}
 	if err := marks.begin(source.snapshot, spans); err != nil {
 		t.Fatal(err)
@@ -182,7 +191,6 @@ func (h history) testPinRenewed(t *testing.T) {
 			if strings.HasPrefix(r.URL.Path, view.PathPins) {
 				renewals.Add(1)
 			}
-			time.Sleep(time.Millisecond) // the shortest lease
 			w.Header().Set("Content-Type", "application/json")
 			w.WriteHeader(c.status)
 			fmt.Fprint(w, `{"error":"refused"}`)
@@ -195,7 +203,11 @@ func (h history) testPinRenewed(t *testing.T) {
 			Held: &view.Pin{ID: "p", LeaseMs: c.lease.Milliseconds()}, Note: func(string, ...any) { warnings++ },
 			Server: func() (*cli.HTTPFlag, error) { return server, nil },
 		}
-		got := load(t, source)
+		got := loadWith(t, source, func() {
+			if c.lease == 0 { // it is always due
+				source.pin.RenewAt = time.Time{}
+			}
+		})
 		if n := renewals.Load(); got.err != nil || n == 0 || n > 1 != c.many || warnings != c.wantWarnings {
 			t.Errorf("%+v: %d renewals, %d warnings, %v", c, n, warnings, got.err)
 		}

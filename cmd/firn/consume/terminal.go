@@ -11,7 +11,8 @@ import (
 // hide output. It keeps those of the command line, and the colours.
 func (c *Request) forTerminal(output records.Output) records.Output {
 	layout, _ := records.Unescape(c.format) // nil if only kgo knows its escapes
-	if c.format == records.FormatText && !c.query.replacesOutput() || cli.PrintableLines(string(layout)) != string(layout) {
+	hasEscapes := cli.PrintableLines(string(layout)) != string(layout)
+	if c.format == records.FormatText && !c.query.replacesOutput() || hasEscapes {
 		return func(dst []byte, partition *kgo.FetchPartition, record *kgo.Record) ([]byte, error) {
 			shown := *record
 			shown.Key, shown.Value, shown.Headers = printable(record.Key), printable(record.Value), nil

@@ -57,7 +57,8 @@ func (s *session) Complete(ctx context.Context, last *export.Plan, request *expo
 	switch {
 	case last == nil || last.Number == 0:
 	case last.TopicID != s.in.TopicID.Hex():
-		s.note("topic %s has a different id than in the last run: its records are appended, and offsets may repeat", s.in.Topic)
+		s.note("topic %s has a different id than in the last run: its records are appended, and offsets may repeat",
+			s.in.Topic)
 	case s.flags.Offsets.From.Kind != records.AtStart && !s.continued:
 		s.note("continuing where plan %d ended: the start of -o applies only to a partition's first run", last.Number)
 	}

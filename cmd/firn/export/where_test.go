@@ -16,7 +16,7 @@ func TestWhereIsRememberedAndStopsBeforeTheCommit(t *testing.T) {
 	for _, to := range destinations {
 		c.export(to+" --where m>1", 3, "no record has the field m")
 		c.export(to+` --where n>"1"`, 3, "partition 0 offset 0")
-		c.export(to+" --where n>1", 0, "1 record did not match")
+		c.export(to+" --where n>1", 0, "1 row")
 		c.export(to+" --where n>2", 1, "created with --where 'n>1'")
 	}
 	c.produce(c.client, 0, `{}`)
@@ -61,6 +61,6 @@ func TestWhereStopsALaterRunAfterAFieldIsRenamed(t *testing.T) {
 	}
 	must(t, c.client.ProduceSync(t.Context(), renamed...).FirstErr())
 	c.export("t --to out", 3, "no record has the field n (100 checked)")
-	c.export("t --to out --skip-where-errors", 0, "100 records did not match")
+	c.export("t --to out --skip-where-errors", 0, "nothing matched, and no record has the field n")
 	c.export("t --to optional", 0, "no new rows")
 }

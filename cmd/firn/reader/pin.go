@@ -67,9 +67,9 @@ func (p *Pin) interval() time.Duration {
 // Patience returns how long a reader may wait between calls of Renew. There must be a pin.
 func (p *Pin) Patience() time.Duration { return min(p.interval(), renewalRetry) }
 
-// Renew renews the lease if a quarter of it has passed, and otherwise returns at once. Call it only on progress, because
-// a pin delays erasures. Its only error is ErrPinExpired. After any other failure the pin still holds, so it prints a
-// warning, and a later call tries again.
+// Renew renews the lease if a quarter of it has passed, and otherwise returns at once. Call it only on progress,
+// because a pin delays erasures. Its only error is ErrPinExpired. After any other failure the pin still holds, so it
+// prints a warning, and a later call tries again.
 func (p *Pin) Renew(ctx context.Context) error {
 	now := time.Now()
 	if p.Held == nil || now.Before(p.RenewAt) {
