@@ -13,6 +13,7 @@ import (
 	"testing/synctest"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/parquet-go/parquet-go"
 	"pgregory.net/rapid"
 
 	"github.com/firnlog/firn/broker/record"
@@ -50,7 +51,7 @@ func TestHolesAreNoGapsAndThePositionIsTheEndOfTheRange(t *testing.T) {
 	for range 2 {
 		w.logs[0].end += 5
 		w.batch(0, record.PlainProducer(), func(b *record.Builder) {
-			for _, delta := range []int32sized(2, 4, 8, 10) {
+			for _, delta := range []int32{2, 4, 8, 10} {
 				b.AppendAt(delta, 0, nil, []byte("v"))
 			}
 		})

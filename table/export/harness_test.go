@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/parquet-go/parquet-go"
 	"go.uber.org/goleak"
 
 	"github.com/firnlog/firn/broker/record"

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/parquet-go/parquet-go"
+
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/internal/golden"
 	"github.com/firnlog/firn/table/columns"
