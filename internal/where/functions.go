@@ -162,16 +162,21 @@ func (c *compiler) function(name string, operands []term) (function, error) {
 		return func(a, _ ref.Val) ref.Val { return c.convert(standard, a) }, nil
 	}
 	if strings.HasPrefix(name, "get") && len(operands) == 2 {
-		inUTC, err := standardFunction(name, 1)
-		zoned := c.inZone(inUTC, standard)
-		if zone := operands[1].constant; err == nil && zone != nil {
-			if _, valid := zoned(types.Timestamp{}, zone).(types.Int); !valid {
-				err = errors.New(`unknown time zone: use a name such as "Europe/Oslo", or an offset such as "+01:00"`)
-			}
-		}
-		return zoned, err
+		return c.zoned(name, standard, operands[1].constant)
 	}
 	return standard, nil
+}
+
+// zoned returns a function such as getHours(ZONE). zone is nil unless it is constant.
+func (c *compiler) zoned(name string, standard function, zone ref.Val) (function, error) {
+	inUTC, err := standardFunction(name, 1)
+	zoned := c.inZone(inUTC, standard)
+	if err == nil && zone != nil {
+		if _, valid := zoned(types.Timestamp{}, zone).(types.Int); !valid {
+			err = errors.New(`unknown time zone: use a name such as "Europe/Oslo", or an offset such as "+01:00"`)
+		}
+	}
+	return zoned, err
 }
 
 // ifPaid calls a function unless its price exceeds a limit.
