@@ -10,6 +10,7 @@ import (
 
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/rpc"
+	"github.com/firnlog/firn/internal/schema"
 	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/state"
@@ -49,10 +50,11 @@ type history struct {
 	unverified  bool              // a verification was requested, possibly before the verifier existed
 	rewriter    *rewrite.Rewriter // gives the log cleaner access to remote segments
 	indexer     *indexer.Indexer
-	postponed   *pack.Postponed // remote segments that were uploaded unpacked, and are still to be packed
-	proof       *marker.Proof   // checks that all nodes use the same bucket
-	defaults    *storeDefaults  // enables the backup and tiers the existing topics
-	serving     atomic.Bool     // the node has opened its listeners, and is not the temporary node of a restore
+	schemas     func(topic string) schema.Source // for the indexer; set once the registry exists, before it runs
+	postponed   *pack.Postponed                  // remote segments that were uploaded unpacked, and are still to be packed
+	proof       *marker.Proof                    // checks that all nodes use the same bucket
+	defaults    *storeDefaults                   // enables the backup and tiers the existing topics
+	serving     atomic.Bool                      // the node has opened its listeners, and is not the temporary node of a restore
 }
 
 // openHistory opens the bucket and creates the components of the history stage. They are started later, once all stages

@@ -167,6 +167,7 @@ func (n *Node) open(ctx context.Context, options base.Options, deps Dependencies
 	}
 	n.partitions = newPartitions(n.parts, n.base, n.history, membership, deps)
 	n.partitions.schemas = newSchemas(n.base, n.history, n.partitions)
+	n.history.schemas = topicSchemas(n.base, n.partitions, deps.Network)
 	n.partitions.shares = n.newShares(n.base, n.partitions)
 	n.partitions.checkSelf(n.base, func() { n.front.server.Disconnect() })
 	n.partitions.reports = newReports(n.base, n.history, n.partitions)

@@ -43,6 +43,19 @@ func tableSchemas(b *base.Base, p *partitions, via network.Network) func(tables.
 	}
 }
 
+// topicSchemas returns a function that selects the schema source for a topic's records, as the console does. Lookups in
+// the built-in registry bypass ACLs.
+func topicSchemas(b *base.Base, p *partitions, via network.Network) func(topic string) schema.Source {
+	named, stores := namedRegistry(b, via), schemaStores(b, p.schemas)
+	return func(topic string) schema.Source {
+		img := b.Meta.Image()
+		if named != nil && !img.HasSourceSchemas(topic) {
+			return named.ForTopic(topic)
+		}
+		return stores.Source(img.SchemasOf(topic), topic, "")
+	}
+}
+
 // ownDecoders returns the messages.Options.OwnRegistry callback, which provides decoders backed by the built-in schema
 // registry. Each request gets a new decoder, because the schema that an id refers to depends on the topic, and can
 // change with a deletion, an import or a new copy of _schemas.

@@ -57,6 +57,7 @@ func (c coverages) of(topic *image.Topic, partition int32) *view.TierIndex {
 	return &view.TierIndex{
 		Terms: settings.IndexTerms(topic.Configs), Reported: reported, IndexedBytes: one.IndexedBytes,
 		PendingBytes: one.PendingBytes, Objects: one.Indexes, Bytes: one.IndexBytes, Error: one.Err,
+		UndecodableBytes: one.UndecodableBytes, ExemptBytes: one.ExemptBytes, Fields: one.Fields,
 	}
 }
 

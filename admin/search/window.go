@@ -18,7 +18,7 @@ import (
 // s.Lookup, and makes the search skip them. It also trims them from the ends of spans, in place. Match must still check
 // each record.
 func (s *Search) Narrow(ctx context.Context, log *Leaders, window records.Window, spans []Span) error {
-	if window.IsZero() && len(s.Lookup.Terms) == 0 || s.Markers { // a skipped range could contain markers that match
+	if window.IsZero() && s.Lookup.IsZero() || s.Markers { // a skipped range could contain markers that match
 		return nil
 	}
 	lookUp := func(ctx context.Context, span Span) (records.Skips, error) {

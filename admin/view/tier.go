@@ -44,8 +44,7 @@ type TierPartition struct {
 	Index *TierIndex `json:"index,omitempty"`
 }
 
-// TierIndex says how much of a partition is indexed. It leaves out the remote segments that get no index: those under
-// 2 MiB, hidden ones, and those with lost offsets.
+// TierIndex says how much of a partition is indexed. It leaves out hidden segments.
 type TierIndex struct {
 	Terms []string `json:"terms"` // the entries of `firn.index`
 	// False if the leader has not responded, has not examined the partition yet, or may not upload. The numbers are
@@ -56,6 +55,12 @@ type TierIndex struct {
 	Objects      int64  `json:"objects"`         // number of indexes
 	Bytes        int64  `json:"bytes"`           // their total size
 	Error        string `json:"error,omitempty"` // why indexing is failing
+
+	// About this much of `indexed_bytes` is still scanned, because it has records that could not be decoded.
+	UndecodableBytes int64 `json:"undecodable_bytes,omitempty"`
+	// The size of the remote segments that get no index: those under 2 MiB, and those with lost offsets.
+	ExemptBytes int64    `json:"exempt_bytes,omitempty"`
+	Fields      []string `json:"fields,omitempty"` // those of `terms` that are fields, and that an indexed record has
 }
 
 // TierObjects lists the remote segments of a topic, by partition and base offset.

@@ -222,6 +222,7 @@ func (h *Handlers) listOne(ctx context.Context, request *kmsg.ListOffsetsRequest
 		brokerinfo.AddSkips(result, skips)
 	}
 	if lookup, wanted := brokerinfo.LookupAsked(asked); wanted {
+		lookup.Where = brokerinfo.ConditionAsked(asked)
 		answer, err := p.Lookup(ctx, lookup)
 		if err != nil { // the client scans the rest, which may well be on the local disk
 			h.options.Logger.Debug("failed to look up the index",

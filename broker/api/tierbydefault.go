@@ -1,8 +1,11 @@
 package api
 
 import (
+	"fmt"
 	"slices"
 
+	"github.com/firnlog/firn/internal/feature"
+	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
@@ -41,6 +44,10 @@ func (h *Handlers) checkTopicChange(img *image.Image, before, after map[string]s
 	broker := h.options.Layers(img).Lookup
 	if err := settings.CheckTopicChange(before, after, broker); err != nil {
 		return err
+	}
+	if settings.IndexesFields(after) && !img.Supports(feature.FieldIndexes) {
+		return fmt.Errorf("a field in %s requires feature level %d: upgrade all nodes, then run `%s`: %w", settings.Index,
+			feature.FieldIndexes, command.RaiseCommand(feature.FieldIndexes), kafka.InvalidConfig)
 	}
 	return settings.CheckSharedStore(before, after, broker, max(len(img.Brokers), len(img.Voters)))
 }

@@ -2,6 +2,7 @@ package brokerinfo
 
 import (
 	"bytes"
+	"encoding/json"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -14,6 +15,26 @@ import (
 // and Next, and then the ranges.
 const lookupTag = 10_005
 
+// whereTag accompanies lookupTag. It has a skip.Condition in a request, and skip.Fields in a response, both as JSON. A
+// broker that ignores it only rules out less.
+const whereTag = 10_006
+
+// The limits of a condition, which bound the memory and time of a lookup. A larger one rules out nothing.
+const maxConditionBytes, maxConditionParts, maxConditionItems = 1 << 20, 512, 20_000
+
+func conditionFits(text []byte) bool {
+	return len(text) <= maxConditionBytes && bytes.Count(text, []byte("{")) <= maxConditionParts &&
+		bytes.Count(text, []byte(",")) <= maxConditionItems
+}
+
+// ConditionAsked returns the Where of the lookup that AskLookup put into a request. A malformed one counts as none.
+func ConditionAsked(partition *kmsg.ListOffsetsRequestTopicPartition) (where *skip.Condition) {
+	if text := kafka.Tagged(&partition.UnknownTags, whereTag); !conditionFits(text) || json.Unmarshal(text, &where) != nil {
+		return nil
+	}
+	return where
+}
+
 // AskLookup makes a ListOffsets request also look up terms in the partition's index. That requires Read on the topic.
 func AskLookup(partition *kmsg.ListOffsetsRequestTopicPartition, lookup skip.Lookup) {
 	value := appendNumbers(nil, lookup.From, lookup.To, numberOf(lookup.DecodedKeys))
@@ -22,10 +43,13 @@ func AskLookup(partition *kmsg.ListOffsetsRequestTopicPartition, lookup skip.Loo
 		value = append(appendNumbers(value, int64(len(term.Value))), term.Value...)
 	}
 	partition.UnknownTags.Set(lookupTag, value)
+	if where, err := json.Marshal(lookup.Where); lookup.Where != nil && err == nil && conditionFits(where) {
+		partition.UnknownTags.Set(whereTag, where)
+	}
 }
 
-// LookupAsked returns the lookup that AskLookup put into a request, with at most skip.MaxTerms terms. Its values alias
-// the request. A malformed field counts as none.
+// LookupAsked returns the lookup that AskLookup put into a request, with at most skip.MaxTerms terms and without Where.
+// Its values alias the request. A malformed field counts as none.
 func LookupAsked(partition *kmsg.ListOffsetsRequestTopicPartition) (lookup skip.Lookup, asked bool) {
 	value := kafka.Tagged(&partition.UnknownTags, lookupTag)
 	if len(value) < 24 {
@@ -48,8 +72,10 @@ func LookupAsked(partition *kmsg.ListOffsetsRequestTopicPartition) (lookup skip.
 
 // DetachLookup replaces a request's lookup with a copy, so that it outlives the request's buffer.
 func DetachLookup(partition *kmsg.ListOffsetsRequestTopicPartition) {
-	if value, found := kafka.LookUpTag(&partition.UnknownTags, lookupTag); found {
-		partition.UnknownTags.Set(lookupTag, bytes.Clone(value))
+	for _, tag := range [...]uint32{lookupTag, whereTag} {
+		if value, found := kafka.LookUpTag(&partition.UnknownTags, tag); found {
+			partition.UnknownTags.Set(tag, bytes.Clone(value))
+		}
 	}
 }
 
@@ -64,17 +90,23 @@ func AddAnswer(partition *kmsg.ListOffsetsResponseTopicPartition, answer skip.An
 		value = appendNumbers(value, r.From, r.To)
 	}
 	partition.UnknownTags.Set(lookupTag, value)
+	if len(answer.Used) > 0 {
+		fields, _ := json.Marshal(answer.Fields) // strings cannot fail
+		partition.UnknownTags.Set(whereTag, fields)
+	}
 }
 
 // AnswerIn returns what AddAnswer put into a response. Without the field, as from Kafka, nothing is skipped.
 func AnswerIn(partition *kmsg.ListOffsetsResponseTopicPartition) skip.Answer {
 	value := kafka.Tagged(&partition.UnknownTags, lookupTag)
-	if len(value) < 24 {
+	var fields skip.Fields
+	text := kafka.Tagged(&partition.UnknownTags, whereTag)
+	if len(value) < 24 || len(text) > 0 && json.Unmarshal(text, &fields) != nil {
 		return skip.Answer{}
 	}
 	return skip.Answer{
 		Indexed: numberAt(value, 0) != 0, More: numberAt(value, 8) != 0, Next: numberAt(value, 16),
-		Skips: rangesIn(value[24:]),
+		Skips: rangesIn(value[24:]), Fields: fields,
 	}
 }
 

@@ -2,6 +2,7 @@ package brokerinfo
 
 import (
 	"reflect"
+	"slices"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -25,6 +26,25 @@ func TestALookupSurvivesTheWireAndMalformedOnesAreIgnored(t *testing.T) {
 		if got, asked := LookupAsked(&partition); asked && len(got.Terms) > 1 {
 			t.Errorf("the first %d bytes yield %+v", size, got)
 		}
+	}
+}
+
+func TestAConditionSurvivesTheWireUnlessItIsTooLarge(t *testing.T) {
+	leaf := &skip.Condition{Term: "value:a", Values: [][]byte{{0xff}, {}}, Unsure: 3, Distrusted: []string{"1/ab"}}
+	for _, parts := range []int{2, maxConditionParts} {
+		want := skip.AnyOf(slices.Repeat([]*skip.Condition{leaf}, parts)...)
+		var partition kmsg.ListOffsetsRequestTopicPartition
+		if AskLookup(&partition, skip.Lookup{Where: want}); parts == maxConditionParts {
+			want = nil
+		}
+		if got := ConditionAsked(&partition); !reflect.DeepEqual(got, want) {
+			t.Errorf("%d parts: got %+v", parts, got)
+		}
+	}
+	var partition kmsg.ListOffsetsResponseTopicPartition
+	AddAnswer(&partition, skip.Answer{Skips: skip.List{{From: 1, To: 2}}})
+	if partition.UnknownTags.Set(whereTag, []byte("{")); AnswerIn(&partition).Skips != nil {
+		t.Error("an answer without its writers rules out offsets")
 	}
 }
 

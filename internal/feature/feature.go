@@ -21,4 +21,6 @@ const (
 	LevelGuard = 12
 	// The key list of an erasure by offset has fingerprints of its records, which select among a table's rows.
 	ErasureFingerprints = 12
+	// firn.index may name fields of the value, whose indexes have format version 2.
+	FieldIndexes = 12
 )

@@ -3,6 +3,7 @@ package records
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/firnlog/firn/internal/human"
 	"github.com/firnlog/firn/internal/skip"
@@ -31,15 +32,19 @@ func (f *Filter) Lookup(decodedKeys bool) skip.Lookup {
 
 // Narrow adds the offsets in [from, to) that have no record with the lookup's terms, according to the index.
 func (s *Skips) Narrow(ctx context.Context, index Index, lookup skip.Lookup, from, to int64) error {
-	if len(lookup.Terms) == 0 {
+	if lookup.IsZero() {
 		return nil
 	}
 	var found skip.List
+	lookup.Where = lookup.Where.Within(lookup.Where.Terms()) // a copy, because partitions share the original
 	lookup.From, lookup.To = s.Trim(from, to)
 	for more := lookup.From < lookup.To; more; {
 		answer, err := index.Lookup(ctx, lookup)
 		if err != nil {
 			return err
+		}
+		if !accept(ctx, lookup.Where, answer) {
+			continue
 		}
 		found, s.Scope.Indexed = append(found, answer.Skips...), s.Scope.Indexed || answer.Indexed
 		more, lookup.From = answer.More && answer.Next > lookup.From, answer.Next
@@ -50,7 +55,29 @@ func (s *Skips) Narrow(ctx context.Context, index Index, lookup skip.Lookup, fro
 	return nil
 }
 
-// Scope says how much a search for a key or header must scan.
+// accept reports whether an answer holds for a condition. If not, it adds the writers that are the reason to the
+// condition, with which the lookup must be repeated.
+func accept(ctx context.Context, where *skip.Condition, answer skip.Answer) (holds bool) {
+	holds = true
+	for leaf := range where.Leaves() {
+		if !slices.Contains(answer.Used, leaf.Term) || leaf.Trusts == nil {
+			continue
+		}
+		// With a schema, a search may see a field that no record was written with.
+		exists := slices.Contains(answer.Present, leaf.Term)
+		if leaf.Found != nil && (exists || len(answer.Skips) > 0 && len(answer.Writers) == 0) {
+			leaf.Found(exists)
+		}
+		for _, writer := range answer.Writers {
+			if !slices.Contains(leaf.Distrusted, writer) && !leaf.Trusts(ctx, writer) {
+				leaf.Distrusted, holds = append(leaf.Distrusted, writer), false
+			}
+		}
+	}
+	return holds
+}
+
+// Scope says how much a search for exact values must scan.
 type Scope struct {
 	Offsets int64 // in the range and the time window of the search
 	Left    int64 // those that the index does not rule out

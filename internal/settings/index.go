@@ -1,7 +1,9 @@
 package settings
 
 import (
+	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/firnlog/firn/internal/skip"
@@ -10,11 +12,16 @@ import (
 // Index is the topic setting that lists the terms by which remote segments are indexed.
 const Index = Prefix + "index"
 
-// maxIndexedHeaderBytes limits the name of an indexed header, which every index object repeats.
-const maxIndexedHeaderBytes = 200
+// maxIndexedNameBytes limits the name of an indexed header or field, which every index object repeats.
+const maxIndexedNameBytes = 200
 
 // IndexTerms returns the terms in a topic's overrides. The setting has no broker-level default.
 func IndexTerms(overrides map[string]string) []string { return ParseList(overrides[Index]) }
+
+// IndexesFields reports whether a topic's overrides index a field of the value.
+func IndexesFields(overrides map[string]string) bool {
+	return slices.ContainsFunc(IndexTerms(overrides), skip.IsField)
+}
 
 func indexTerms(value string) error {
 	terms := ParseList(value)
@@ -23,12 +30,22 @@ func indexTerms(value string) error {
 	}
 	for _, term := range terms {
 		name, isHeader := strings.CutPrefix(term, skip.HeaderTerm)
+		if !isHeader {
+			name = strings.TrimPrefix(term, skip.FieldTerm)
+		}
 		switch {
-		case term == skip.KeyTerm:
-		case !isHeader || name == "" || name != strings.TrimSpace(name):
-			return fmt.Errorf("each entry must be %s or %sNAME, as in key,header:trace-id", skip.KeyTerm, skip.HeaderTerm)
-		case len(name) > maxIndexedHeaderBytes:
-			return fmt.Errorf("a header's name must have at most %d bytes", maxIndexedHeaderBytes)
+		case len(name) > maxIndexedNameBytes:
+			return fmt.Errorf("the name of a header or field must have at most %d bytes", maxIndexedNameBytes)
+		case skip.IsField(term):
+			path, err := skip.ParsePath(name)
+			if err != nil {
+				return err
+			}
+			if plain := skip.FormatPath(path); plain != name {
+				return fmt.Errorf("write %s as %s%s", term, skip.FieldTerm, plain)
+			}
+		case term != skip.KeyTerm && (!isHeader || name == "" || name != strings.TrimSpace(name)):
+			return errors.New("each entry must be key, header:NAME or value:FIELD, as in key,value:customer.id")
 		}
 	}
 	return nil

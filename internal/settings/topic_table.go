@@ -135,8 +135,8 @@ func topicOwnRows() []row {
 		{RemotePack, Boolean, "true", ClusterWide, nil, Acts,
 			"Whether uploads compress the chunks of a segment with zstd where that saves space."},
 		{Index, List, "", ClusterWide, indexTerms, Acts,
-			"What remote segments are indexed by, so that a search for an exact value skips most of them: `key`, and " +
-				"`header:NAME` for each header. Adding an entry downloads the existing segments once."},
+			"What remote segments are indexed by, so that a search for an exact value skips most of them: `key`, " +
+				"`header:NAME` and `value:FIELD`. Adding an entry downloads the existing segments once."},
 	}
 }
 

@@ -3,13 +3,19 @@ package skip
 import (
 	"cmp"
 	"slices"
+	"strings"
 )
 
-// The names of terms, as in the topic setting firn.index: KeyTerm, or HeaderTerm followed by a header's name.
+// The names of terms, as in the topic setting firn.index: KeyTerm, HeaderTerm followed by a header's name, or FieldTerm
+// followed by a path.
 const (
 	KeyTerm    = "key"
 	HeaderTerm = "header:"
+	FieldTerm  = "value:"
 )
+
+// IsField reports whether a term is a field of the value.
+func IsField(term string) bool { return strings.HasPrefix(term, FieldTerm) }
 
 // MaxTerms limits the terms of an index and of a lookup. Each costs a hash per record or a request per segment.
 const MaxTerms = 8
@@ -20,14 +26,33 @@ type Term struct {
 	Value []byte
 }
 
-// Lookup asks a partition's index which of the offsets [From, To) have no record with all of the terms, apart from
-// transaction markers.
+// Lookup asks a partition's index which of the offsets [From, To) have no record with all of the terms for which
+// Where is true, apart from transaction markers.
 type Lookup struct {
 	Terms []Term
+	Where *Condition // may be nil
 	// DecodedKeys is true if the reader decodes keys that have a schema id before it compares them. The index knows only
 	// their stored bytes, so it cannot rule them out.
 	DecodedKeys bool
 	From, To    int64
+}
+
+// IsZero reports whether the lookup asks for nothing that an index could rule out.
+func (l Lookup) IsZero() bool { return len(l.Terms) == 0 && l.Where == nil }
+
+// Condition returns Terms and Where as one condition, or nil.
+func (l Lookup) Condition() *Condition {
+	var all []*Condition
+	for _, term := range l.Terms {
+		leaf := &Condition{Term: term.Name, Values: [][]byte{term.Value}}
+		if l.DecodedKeys && term.Name == KeyTerm {
+			leaf.Unsure = 1
+		}
+		if !IsField(term.Name) { // a field needs Where, whose caller checks the writers
+			all = append(all, leaf)
+		}
+	}
+	return AllOf(append(all, l.Where)...)
 }
 
 // Answer is the result of a Lookup.
@@ -36,8 +61,24 @@ type Answer struct {
 	// More is true if the lookup has stopped at offset Next to keep the response short. Another lookup continues there.
 	More bool
 	Next int64
-	// Indexed is true if the topic's firn.index has one of the terms.
+	// Indexed is true if the topic's firn.index has terms that can decide the lookup.
 	Indexed bool
+	Fields
+}
+
+// Fields is what the indexes that an Answer is based on say about fields.
+type Fields struct {
+	// Writers are the schemas with which they were built. The answer holds only if each leaf of Lookup.Where whose term is
+	// in Used trusts them, or has them among its Distrusted.
+	Writers []string `json:"writers,omitempty"`
+	Used    []string `json:"used,omitempty"`    // the terms that were looked up
+	Present []string `json:"present,omitempty"` // the indexed fields that some record has
+}
+
+// Add adds the items of other that f lacks.
+func (f *Fields) Add(other Fields) {
+	union := func(a, b []string) []string { return slices.Compact(slices.Sorted(slices.Values(slices.Concat(a, b)))) }
+	*f = Fields{union(f.Writers, other.Writers), union(f.Used, other.Used), union(f.Present, other.Present)}
 }
 
 // Union returns the offsets that are in l or in other.

@@ -17,7 +17,7 @@ var ErrNotJSON = errors.New("it is not JSON, and has no schema id")
 // Decode decodes a value that has a schema id, as schema.Registry.Decode does.
 type Decode func(schema.Frame) (schema.Decoded, error)
 
-// Traits are what a field holds that its canonical values do not show. Indexes store them.
+// Traits are what a field holds that its canonical values do not show. Indexes store their bits.
 type Traits byte
 
 // The Traits.
@@ -26,6 +26,21 @@ const (
 	Inexact                    // a number that a double cannot tell from other numbers
 	OddTime                    // text that starts like a date, and is not in a form that is converted to UTC
 )
+
+// The Traits of Result.Kinds.
+const (
+	Number Traits = OddTime << (iota + 1)
+	Text
+	Boolean
+	List  // at the end of the path, or on the way
+	Other // null, or text of digits in Protobuf, whose JSON has such text for 64-bit integers too
+)
+
+// Inconclusive reports whether an error of a Decode says nothing about the record.
+func Inconclusive(err error) bool {
+	return errors.Is(err, schema.ErrUnavailable) || errors.Is(err, schema.ErrBusy) || errors.Is(err, context.Canceled) ||
+		errors.Is(err, context.DeadlineExceeded)
+}
 
 // Value is a canonical value. Term is a position in the Reader's terms.
 type Value struct {
@@ -38,8 +53,8 @@ type Result struct {
 	// Values has nothing for a null key, or for a field that is absent or null. A repeated header and a list give several
 	// values. A null header gives an empty one.
 	Values []Value
-	// Traits has an item for each term.
-	Traits []Traits
+	// Traits and Kinds have an item for each term.
+	Traits, Kinds []Traits
 	// Undecodable is the reason why the fields are unknown, or nil. Values still has the key and the headers.
 	Undecodable error
 	// Schema is the id with which the value was decoded. It is zero for plain JSON, and if no term is a field.
@@ -62,11 +77,13 @@ type Reader struct {
 
 	valueID, globalID []byte // the headers with the value's schema id
 	hasValueID        bool
+	kind              schema.Kind // of the value; empty without a schema
 }
 
 // NewReader returns a Reader. decode may be nil if no term is a field.
 func NewReader(terms []Term, decode Decode) *Reader {
 	r := &Reader{terms: terms, decode: decode, result: Result{Traits: make([]Traits, len(terms))}}
+	r.result.Kinds = make([]Traits, len(terms))
 	for i, t := range terms {
 		if t.IsField() {
 			r.fields = append(r.fields, i)
@@ -81,8 +98,9 @@ func NewReader(terms []Term, decode Decode) *Reader {
 func (r *Reader) Read(key, value []byte, headers iter.Seq2[[]byte, []byte]) (*Result, error) {
 	result := &r.result
 	clear(result.Traits)
-	*result = Result{Values: result.Values[:0], Traits: result.Traits}
-	r.valueID, r.globalID, r.hasValueID = nil, nil, false
+	clear(result.Kinds)
+	*result = Result{Values: result.Values[:0], Traits: result.Traits, Kinds: result.Kinds}
+	r.valueID, r.globalID, r.hasValueID, r.kind = nil, nil, false, ""
 	for i := range r.terms {
 		if t := &r.terms[i]; key != nil && t.Header == "" && !t.IsField() {
 			result.Values = append(result.Values, Value{i, key})
@@ -96,8 +114,7 @@ func (r *Reader) Read(key, value []byte, headers iter.Seq2[[]byte, []byte]) (*Re
 		return result, nil
 	}
 	text, err := r.written(value)
-	if errors.Is(err, schema.ErrUnavailable) || errors.Is(err, schema.ErrBusy) || errors.Is(err, context.Canceled) ||
-		errors.Is(err, context.DeadlineExceeded) {
+	if err != nil && Inconclusive(err) {
 		return nil, err
 	}
 	if result.Undecodable = err; err == nil && !r.readFields(bytes.TrimSpace(text)) {
@@ -142,7 +159,7 @@ func (r *Reader) written(value []byte) ([]byte, error) {
 		decoded, err = r.decode(other)
 	}
 	if err == nil {
-		r.result.Schema = frame.ID
+		r.result.Schema, r.kind = frame.ID, decoded.Kind
 	}
 	return decoded.JSON, err
 }
@@ -176,12 +193,16 @@ func (r *Reader) readFields(text []byte) (valid bool) {
 func (r *Reader) walk(term int, path []string, text []byte) {
 	switch {
 	case text[0] == '[': // nested lists are flattened in the same loop, which keeps the time linear
+		kinds := r.result.Kinds[term]
 		for at := 0; at < len(text); at++ {
 			if c := text[at]; c != '[' && c != ']' && c != ',' && !jsonscan.IsSpace(c) {
 				end := jsonscan.SkipValue(text, at)
 				r.walk(term, path, text[at:end])
 				at = end - 1
 			}
+		}
+		if r.result.Kinds[term] |= List; r.kind == schema.Avro && isWrittenTime(text) {
+			r.result.Kinds[term] = kinds | Text
 		}
 	case len(path) == 0:
 		r.add(term, text)
@@ -194,22 +215,32 @@ func (r *Reader) walk(term int, path []string, text []byte) {
 	}
 }
 
+// isWrittenTime reports whether a list is the number and the text of one time, as in schema.Frame.Written.
+func isWrittenTime(list []byte) bool {
+	return jsonscan.ByteAt(list, jsonscan.SkipNumber(list, 1)) == ',' && bytes.HasSuffix(list, []byte(`Z"]`))
+}
+
 func (r *Reader) add(term int, leaf []byte) {
-	start, traits := len(r.text), Traits(0)
+	start, traits, kind := len(r.text), Traits(0), Number
 	switch leaf[0] {
 	case 'n':
+		r.result.Kinds[term] |= Other
 		return
 	case '{':
 		r.result.Traits[term] |= Object
 		return
 	case 't', 'f':
-		r.text = append(r.text, leaf...)
+		r.text, kind = append(r.text, leaf...), Boolean
 	case '"':
+		if kind = Text; r.kind == schema.Protobuf && jsonscan.SkipNumber(leaf, 1) == len(leaf)-1 {
+			kind = Other
+		}
 		r.text, traits = appendText(r.text, r.unquote(leaf))
 	default:
 		r.text, traits = appendNumber(r.text, leaf)
 	}
 	r.result.Traits[term] |= traits
+	r.result.Kinds[term] |= kind
 	r.result.Values = append(r.result.Values, Value{term, slices.Clip(r.text[start:])})
 }
 

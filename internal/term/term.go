@@ -1,17 +1,17 @@
 package term
 
 import (
-	"errors"
 	"fmt"
-	"regexp"
 	"strings"
+
+	"github.com/firnlog/firn/internal/skip"
 )
 
 // The spelling of terms, as in the topic setting firn.index.
 const (
-	Key          = "key"
-	HeaderPrefix = "header:" // followed by the name of a header
-	FieldPrefix  = "value:"  // followed by a path, such as customer.id
+	Key          = skip.KeyTerm
+	HeaderPrefix = skip.HeaderTerm // followed by the name of a header
+	FieldPrefix  = skip.FieldTerm  // followed by a path, such as customer.id
 )
 
 // Term is a header, a field, or the key if it is neither.
@@ -37,20 +37,9 @@ func Parse(text string) (Term, error) {
 }
 
 // ParseField parses a path such as customer.id or tags["a.b"].
-func ParseField(path string) (t Term, _ error) {
-	step := regexp.MustCompile(`^(?:\.?\["([^"]+)"\]|\.([^\s.,*\[\]"'“”‘’]+))`)
-	for rest := "." + path; rest != ""; {
-		found := step.FindStringSubmatch(rest)
-		switch {
-		case found != nil:
-			t.Path, rest = append(t.Path, found[1]+found[2]), rest[len(found[0]):]
-		case strings.HasPrefix(rest, "[") && !strings.ContainsAny(rest, `"'`):
-			return Term{}, errors.New("a field stands for all items of a list: write items.sku, without [...]")
-		default:
-			return Term{}, fmt.Errorf(`%q is not a field: write it as in customer.id or tags["a.b"]`, path)
-		}
-	}
-	return t, nil
+func ParseField(path string) (Term, error) {
+	names, err := skip.ParsePath(path)
+	return Term{Path: names}, err
 }
 
 // IsField reports whether the term is a field of the value.
@@ -68,14 +57,4 @@ func (t Term) String() string {
 }
 
 // Field returns the text that ParseField accepts.
-func (t Term) Field() string {
-	var text strings.Builder
-	for _, name := range t.Path {
-		if strings.ContainsAny(name, " \t\n\f\r.,*[]'“”‘’") {
-			text.WriteString(`["` + name + `"]`)
-		} else {
-			text.WriteString("." + name)
-		}
-	}
-	return strings.TrimPrefix(text.String(), ".")
-}
+func (t Term) Field() string { return skip.FormatPath(t.Path) }

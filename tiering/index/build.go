@@ -10,13 +10,12 @@ import (
 	"io"
 	"math/bits"
 	"slices"
-	"strings"
 
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/internal/heavy"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/schema"
-	"github.com/firnlog/firn/internal/skip"
+	"github.com/firnlog/firn/internal/term"
 	"github.com/firnlog/firn/tiering/objectstore"
 	"github.com/firnlog/firn/tiering/segment"
 )
@@ -54,10 +53,17 @@ type run struct {
 	count, checksum uint32
 }
 
+// Schemas decode the values of one topic, as the methods of schema.Registry do.
+type Schemas interface {
+	Decode(schema.Frame) (schema.Decoded, error)
+	Writer(schema.ID) (string, error)
+}
+
 // BuildOptions configure a Builder.
 type BuildOptions struct {
 	Segment    segment.Key
-	Terms      []string   // as in firn.index
+	Terms      []string   // as in firn.index, which has validated them
+	Schemas    Schemas    // may be nil if no term is a field
 	Salt       kafka.UUID // random for each build
 	BlockBytes int64      // 0 means BlockBytes
 	Scratch    segment.Scratch
@@ -70,8 +76,10 @@ type Builder struct {
 	blockBytes int64
 	heavy      *heavy.Budget
 	hasher     *hasher
-	keyTerm    int            // the position of skip.KeyTerm among the terms, or −1
-	headers    map[string]int // the positions of the other terms, by header name
+	terms      *term.Reader
+	indexesKey bool
+	schemas    Schemas
+	writers    map[schema.ID]uint64 // the bit of each writer in a block
 
 	records  record.Iterator
 	position int64 // the bytes of the batches so far
@@ -80,7 +88,7 @@ type Builder struct {
 	entries  int64
 	spool    spool
 	encoded  []byte // reused for runs and pages
-	err      error  // the first failure of the spool
+	err      error  // the first failure of the spool or of the registry
 }
 
 // NewBuilder returns a Builder without batches.
@@ -91,30 +99,33 @@ func NewBuilder(options BuildOptions) *Builder {
 			blocks: []block{{start: options.Segment.BaseOffset}},
 		},
 		blockBytes: cmp.Or(options.BlockBytes, BlockBytes), heavy: options.Heavy, hasher: newHasher(options.Salt),
-		keyTerm: slices.Index(options.Terms, skip.KeyTerm), headers: map[string]int{},
+		indexesKey: slices.Contains(options.Terms, term.Key), schemas: options.Schemas, writers: map[schema.ID]uint64{},
 		records: record.Iterator{MaxDecompressed: maxDecompressed}, spool: spool{file: options.Scratch},
 	}
 	b.blockEnd = b.blockBytes
-	for i, term := range options.Terms {
-		if name, isHeader := strings.CutPrefix(term, skip.HeaderTerm); isHeader {
-			b.headers[name] = i
-		}
+	var terms []term.Term
+	for _, text := range options.Terms {
+		parsed, err := term.Parse(text)
+		terms, b.err = append(terms, parsed), cmp.Or(b.err, err)
 	}
+	b.terms = term.NewReader(terms, b.decode)
 	return b
 }
 
-// Add indexes the segment's next batch. It fails only if the scratch file does.
+// Add indexes the segment's next batch. It fails only if the scratch file or the schema registry does.
 func (b *Builder) Add(batch record.Batch) error {
 	current := b.blockFor(batch)
 	if b.position += int64(len(batch)); batch.IsControl() {
 		return nil
 	}
 	_ = b.records.Reset(batch) // Err returns the error
-	for seen := 0; b.entries < maxEntries && b.records.Next(); seen++ {
+	for seen := 0; b.err == nil && b.entries < maxEntries && b.records.Next(); seen++ {
 		if seen%stepRecords == 0 {
 			b.heavy.Yield()
 		}
-		b.addRecord(b.records.Record(), current)
+		if err := b.addRecord(b.records.Record(), current); err != nil {
+			b.err = err
+		}
 	}
 	if b.records.Err() != nil || b.entries >= maxEntries {
 		current.flags |= unindexed
@@ -131,26 +142,57 @@ func (b *Builder) blockFor(batch record.Batch) *block {
 	return &h.blocks[len(h.blocks)-1]
 }
 
-func (b *Builder) addRecord(r *record.Record, in *block) {
-	indexesKey := b.keyTerm >= 0 && r.Key != nil
-	if indexesKey {
-		b.add(b.keyTerm, r.Key)
-		if _, framed := schema.Unframe(r.Key, nil); framed {
-			in.flags |= schemaKeys
-		}
+func (b *Builder) addRecord(r *record.Record, in *block) error {
+	read, err := b.terms.Read(r.Key, r.Value, r.Headers())
+	if err != nil {
+		return fmt.Errorf("decode a value: %w", err)
 	}
-	for name, value := range r.Headers() {
-		if term, indexed := b.headers[string(name)]; indexed {
-			b.add(term, value)
-		}
-		if indexesKey && (string(name) == schema.KeyHeader || string(name) == schema.ApicurioHeader(schema.KeyHeader)) {
-			in.flags |= schemaKeys
-		}
+	for _, value := range read.Values {
+		b.add(value.Term, value.Bytes)
 	}
+	for i, traits := range read.Traits {
+		in.traits[i] |= byte(traits | read.Kinds[i])
+	}
+	if read.Undecodable != nil {
+		in.flags |= undecodable
+	}
+	if read.KeyHasSchema && b.indexesKey {
+		in.flags |= schemaKeys
+	}
+	return nil
 }
 
-func (b *Builder) add(term int, value []byte) {
-	hash := b.hasher.sum(term, value)
+// decode decodes a value of the current block, and notes its writer. After a failure the block is never ruled out,
+// even if the value has a second schema id: a reader with another registry may succeed with the first.
+func (b *Builder) decode(frame schema.Frame) (decoded schema.Decoded, err error) {
+	h := &b.header
+	in := &h.blocks[len(h.blocks)-1]
+	writer, known := b.writers[frame.ID]
+	if !known && len(h.Writers) == maxWriters {
+		in.flags |= undecodable
+		return decoded, errors.New("the segment has too many schema ids")
+	}
+	if !known {
+		var name string
+		if name, err = b.schemas.Writer(frame.ID); term.Inconclusive(err) {
+			return decoded, err
+		}
+		if err == nil || len(h.Writers) < maxWriters/2 { // binary data that looks like ids must leave room for real ones
+			writer, h.Writers = 1<<len(h.Writers), append(h.Writers, name)
+			b.writers[frame.ID] = writer
+		}
+	}
+	if in.writers |= writer; err == nil {
+		decoded, err = b.schemas.Decode(frame)
+	}
+	if err != nil {
+		in.flags |= undecodable
+	}
+	return decoded, err
+}
+
+func (b *Builder) add(position int, value []byte) {
+	hash := b.hasher.sum(position, value)
 	into := &b.bins[hash>>(hashBits-maxPageBits)]
 	if size := len(into.entries); size == binEntries {
 		// Spill only if removing duplicates frees little, so that a frequent value takes no more room than its blocks.
@@ -179,8 +221,8 @@ func (b *Builder) spill(from *bin) {
 	from.spilled = append(from.spilled,
 		run{b.spool.size(), uint32(len(from.entries)), crc32.Checksum(b.encoded, objectstore.Castagnoli)})
 	from.entries = from.entries[:0]
-	if b.err == nil {
-		b.err = b.spool.append(b.encoded)
+	if err := b.spool.append(b.encoded); err != nil && b.err == nil {
+		b.err = fmt.Errorf("write the scratch file: %w", err)
 	}
 }
 
@@ -226,5 +268,5 @@ func (b *Builder) Finish(ctx context.Context) (_ *Object, err error) {
 			return nil, err
 		}
 	}
-	return &Object{h.encode(sizes), io.NewSectionReader(&b.spool, start, b.spool.size()-start)}, nil
+	return &Object{h, h.encode(sizes), io.NewSectionReader(&b.spool, start, b.spool.size()-start)}, nil
 }

@@ -21,6 +21,8 @@ const (
 	// grows with the partition's history.
 	lookupTime   = 5 * time.Second
 	lookupRanges = 2048
+	// lookupWriters does the same for the schemas of the answer.
+	lookupWriters = 1024
 	// segmentsAtOnce is the number of indexes that a Finder reads at a time. It keeps all of a store's request slots busy,
 	// and bounds the memory for headers and pages.
 	segmentsAtOnce = 2 * objectstore.MaxRequests
@@ -39,67 +41,66 @@ func NewFinder(bucket segment.Getter, unusable func(segment.Key)) *Finder {
 	return &Finder{bucket: bucket, unusable: unusable, gate: limit.NewGate(segmentsAtOnce)}
 }
 
-// Lookup returns the remote offsets that the indexes rule out. indexed is the topic's firn.index: without one of the
-// lookup's terms, nothing is read. The answer is valid even with an error, and then covers only the earlier segments.
+// Lookup returns the remote offsets that the indexes rule out. indexed is the topic's firn.index: if its terms cannot
+// decide the lookup, nothing is read. The answer is valid even with an error, and then covers only the earlier segments.
 func (f *Finder) Lookup(ctx context.Context, tree *manifest.Tree, indexed []string, lookup skip.Lookup) (
 	answer skip.Answer, err error,
 ) {
-	lookup.Terms = slices.DeleteFunc(slices.Clone(lookup.Terms), func(term skip.Term) bool {
-		return !slices.Contains(indexed, term.Name)
-	})
+	lookup.Terms, lookup.Where = nil, lookup.Condition().Within(indexed)
 	from, to := max(lookup.From, tree.VisibleStart), min(lookup.To, tree.End)
-	if answer.Indexed = len(lookup.Terms) > 0; !answer.Indexed || from >= to {
+	if answer.Indexed = !lookup.IsZero(); !answer.Indexed || from >= to {
 		return answer, nil
 	}
+	answer.Used = slices.DeleteFunc(lookup.Where.Terms(), func(term string) bool { return !skip.IsField(term) })
+	asksFields := len(answer.Used) > 0
 	began := time.Now()
-	segments := func(yield func(command.SegmentEntry, error) bool) {
-		for entry, err := range tree.ScanSegments(ctx, from, to) {
-			if err == nil && entry.BaseOffset > from && (time.Since(began) > lookupTime || len(answer.Skips) > lookupRanges) {
-				answer.More, answer.Next = true, entry.BaseOffset
-				return
-			}
-			if !yield(entry, err) {
-				return
-			}
+	examine := func(ctx context.Context, entry command.SegmentEntry) (skip.Answer, error) {
+		if err := f.gate.Enter(ctx); err != nil {
+			return skip.Answer{}, err
 		}
-	}
-	examine := func(ctx context.Context, entry command.SegmentEntry) (skip.List, error) {
-		return f.skipsIn(ctx, tree.Key(entry), entry, lookup)
+		defer f.gate.Leave()
+		if entry.BaseOffset > from && time.Since(began) > lookupTime {
+			return skip.Answer{More: true, Next: entry.BaseOffset}, nil
+		}
+		return f.lookUpIn(ctx, tree.Key(entry), entry, lookup)
 	}
 	window := limit.Window[command.SegmentEntry]{Items: segmentsAtOnce}
-	for skips, err := range limit.Ordered(ctx, window, segments, examine) {
+	for one, err := range limit.Ordered(ctx, window, tree.ScanSegments(ctx, from, to), examine) {
 		if err != nil {
-			answer.More = false
 			return answer, fmt.Errorf("look up the index: %w", err)
 		}
-		watchdog.Progress(ctx)
-		for _, r := range skips {
+		if one.More || len(answer.Skips) > lookupRanges || len(answer.Writers) > lookupWriters {
+			answer.More, answer.Next = true, one.Next
+			break
+		}
+		if watchdog.Progress(ctx); asksFields {
+			answer.Add(one.Fields)
+		}
+		for _, r := range one.Skips {
 			answer.Skips = answer.Skips.Add(max(r.From, from), min(r.To, to))
 		}
 	}
 	return answer, nil
 }
 
-// skipsIn returns what one segment's index rules out, which is nothing if there is no usable index.
-func (f *Finder) skipsIn(ctx context.Context, key segment.Key, entry command.SegmentEntry, lookup skip.Lookup) (
-	skips skip.List, err error,
+// lookUpIn returns what one segment's index rules out, which is nothing if there is no usable index. Next is the
+// segment's base offset.
+func (f *Finder) lookUpIn(ctx context.Context, key segment.Key, entry command.SegmentEntry, lookup skip.Lookup) (
+	answer skip.Answer, err error,
 ) {
-	if manifest.HasLost(entry) { // a reader must fail at lost offsets, which may have had any key
-		return nil, nil
+	if answer.Next = entry.BaseOffset; manifest.HasLost(entry) { // a reader must fail at lost offsets
+		return answer, nil
 	}
-	if err := f.gate.Enter(ctx); err != nil {
-		return nil, err
-	}
-	defer f.gate.Leave()
 	header, err := ReadHeader(ctx, f.bucket, key, entry.DataBytes)
 	if err == nil {
-		skips, err = header.Skips(ctx, f.bucket, lookup)
+		answer.Writers, answer.Present = header.Writers, header.Present()
+		answer.Skips, err = header.Skips(ctx, f.bucket, lookup)
 	}
 	if Unusable(err) && f.unusable != nil {
 		f.unusable(key)
 	}
 	if Unusable(err) || errors.Is(err, objectstore.ErrArchived) {
-		return nil, nil
+		err = nil
 	}
-	return skips, err
+	return answer, err
 }

@@ -22,8 +22,11 @@ const (
 	// BlockBytes is the amount of batches that an index treats as one: a lookup reads or skips whole blocks.
 	BlockBytes = 1 << 20
 
-	magic   = "firnidx"
-	version = 1
+	magic = "firnidx"
+	// An index has fieldsVersion only if one of its terms is a field.
+	version, fieldsVersion = 1, 2
+	// maxWriters limits the schemas of an index to the bits of a number. Blocks with further ones are undecodable.
+	maxWriters = 62
 	// prefixBytes is the size of the magic, the version and the header's length.
 	prefixBytes   = len(magic) + 1 + 4
 	checksumBytes = 4
@@ -33,7 +36,7 @@ const (
 	// maxBlocks covers a segment of 64 GiB. In a larger one, the last block would take the rest.
 	maxBlocks = 1 << 16
 	// maxHeaderBytes and maxPageBytes limit what a reader allocates. They are above what maxBlocks and maxEntries need.
-	maxHeaderBytes = 1 << 20
+	maxHeaderBytes = 2 << 20
 	maxPageBytes   = 1 << 20
 )
 
@@ -50,17 +53,30 @@ const (
 	unindexed = 1 << iota
 	// schemaKeys marks a block with keys that may have a schema id.
 	schemaKeys
+	// undecodable marks a block with values whose fields are not in the pages.
+	undecodable
+	// detailed is stored for a block whose details differ from those of the previous one, and follow.
+	detailed
 )
 
 // block is the offsets from its start to that of the next block, or to the end of the segment.
 type block struct {
 	start int64
 	flags byte
+	details
+}
+
+// details describe the values of a block, if the index has fields.
+type details struct {
+	writers uint64              // a bit for each of Header.Writers
+	traits  [skip.MaxTerms]byte // the term.Traits of each term
 }
 
 // Header describes an index.
 type Header struct {
 	Terms []string // the indexed terms, as in firn.index
+	// Writers are the schema ids of the values, with what they meant, as schema.Registry.Writer names them.
+	Writers []string
 
 	segment  segment.Key
 	salt     kafka.UUID
@@ -83,14 +99,19 @@ func (h *Header) valueBits() int { return hashBits - h.pageBits + h.blockBits() 
 func (h *Header) encode(pageSizes []int) []byte {
 	dst := append([]byte(magic), version, 0, 0, 0, 0)
 	dst = appendText(append(dst, h.salt[:]...), h.segment.String())
-	dst = binary.AppendUvarint(dst, uint64(len(h.Terms)))
-	for _, term := range h.Terms {
-		dst = appendText(dst, term)
+	if dst = appendTexts(dst, h.Terms); slices.ContainsFunc(h.Terms, skip.IsField) {
+		dst[len(magic)] = fieldsVersion
+		dst = appendTexts(dst, h.Writers)
 	}
 	dst = binary.AppendUvarint(dst, uint64(len(h.blocks)))
-	previous := h.segment.BaseOffset
+	previous := block{start: h.segment.BaseOffset}
 	for _, b := range h.blocks {
-		dst, previous = append(binary.AppendUvarint(dst, uint64(b.start-previous)), b.flags), b.start
+		if dst = binary.AppendUvarint(dst, uint64(b.start-previous.start)); b.details == previous.details {
+			dst = append(dst, b.flags)
+		} else {
+			dst = append(binary.AppendUvarint(append(dst, b.flags|detailed), b.writers), b.traits[:len(h.Terms)]...)
+		}
+		previous = b
 	}
 	dst = append(dst, byte(h.pageBits))
 	for _, size := range pageSizes {
@@ -98,6 +119,14 @@ func (h *Header) encode(pageSizes []int) []byte {
 	}
 	binary.BigEndian.PutUint32(dst[prefixBytes-4:], uint32(len(dst)+checksumBytes))
 	return binary.BigEndian.AppendUint32(dst, crc32.Checksum(dst, objectstore.Castagnoli))
+}
+
+func appendTexts(dst []byte, texts []string) []byte {
+	dst = binary.AppendUvarint(dst, uint64(len(texts)))
+	for _, text := range texts {
+		dst = appendText(dst, text)
+	}
+	return dst
 }
 
 func appendText(dst []byte, text string) []byte {
@@ -109,8 +138,8 @@ func headerLength(start []byte) (int, error) {
 	if len(start) < prefixBytes || string(start[:len(magic)]) != magic {
 		return 0, damaged("it does not start with %q", magic)
 	}
-	if start[len(magic)] != version {
-		return 0, damaged("it has format version %d instead of %d", start[len(magic)], version)
+	if found := start[len(magic)]; found != version && found != fieldsVersion {
+		return 0, damaged("it has the unknown format version %d", found)
 	}
 	length := binary.BigEndian.Uint32(start[prefixBytes-4:])
 	if length < uint32(prefixBytes+checksumBytes) || length > maxHeaderBytes {
@@ -133,12 +162,21 @@ func parseHeader(data []byte, of segment.Key) (*Header, error) {
 	for range f.number(skip.MaxTerms) {
 		h.Terms = append(h.Terms, f.text())
 	}
-	start := of.BaseOffset
+	b, flags := block{start: of.BaseOffset}, int64(unindexed|schemaKeys)
+	if data[len(magic)] == fieldsVersion {
+		flags |= undecodable | detailed
+		for range f.number(maxWriters) {
+			h.Writers = append(h.Writers, f.text())
+		}
+	}
 	for i := range f.number(min(maxBlocks, int64(len(f.rest)))) {
-		distance := f.number(of.EndOffset - start - 1)
+		distance := f.number(of.EndOffset - b.start - 1)
 		f.bad = f.bad || (distance == 0) != (i == 0)
-		start += distance
-		h.blocks = append(h.blocks, block{start, byte(f.number(unindexed | schemaKeys))})
+		if b.start, b.flags = b.start+distance, byte(f.number(flags)); b.flags&detailed != 0 {
+			b.writers = uint64(f.number(1<<len(h.Writers) - 1))
+			copy(b.traits[:], f.bytes(len(h.Terms)))
+		}
+		h.blocks = append(h.blocks, b)
 	}
 	h.pageBits = int(f.number(maxPageBits))
 	h.pages = append(make([]int64, 0, 1<<h.pageBits+1), int64(len(data)))

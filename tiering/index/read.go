@@ -5,9 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 
-	"github.com/firnlog/firn/internal/skip"
 	"github.com/firnlog/firn/tiering/objectstore"
 	"github.com/firnlog/firn/tiering/segment"
 )
@@ -20,7 +18,7 @@ func Unusable(err error) bool {
 // headerGuess returns the number of bytes that usually hold the header, given the size of the segment's batches. A
 // longer header takes another request.
 func headerGuess(dataBytes int64) int64 {
-	const fixed, perBlock, perPage, pagesPerBlock = 512, 4, 2, 16
+	const fixed, perBlock, perPage, pagesPerBlock = 1024, 4, 2, 16
 	blocks := min(dataBytes/BlockBytes+1, maxBlocks)
 	return fixed + perBlock*blocks + perPage*min(pagesPerBlock*blocks, 1<<maxPageBits)
 }
@@ -51,51 +49,6 @@ func read(ctx context.Context, bucket segment.Getter, of segment.Key, position i
 		return fmt.Errorf("%w: %w", ErrDamaged, err)
 	}
 	return err
-}
-
-// Skips returns the offsets of the segment that the index rules out. It ignores the lookup's range, and the terms that
-// the index lacks. It reads one page for each of the others, until no block is left.
-func (h *Header) Skips(ctx context.Context, bucket segment.Getter, lookup skip.Lookup) (skips skip.List, err error) {
-	ruledOut := make([]bool, len(h.blocks))
-	for _, term := range lookup.Terms {
-		if !slices.Contains(h.Terms, term.Name) || !slices.Contains(ruledOut, false) {
-			continue
-		}
-		found, err := h.find(ctx, bucket, term)
-		if err != nil {
-			return nil, err
-		}
-		unknown := byte(unindexed)
-		if term.Name == skip.KeyTerm && lookup.DecodedKeys {
-			unknown |= schemaKeys
-		}
-		for i, b := range h.blocks {
-			ruledOut[i] = ruledOut[i] || !found[i] && b.flags&unknown == 0
-		}
-	}
-	for i, b := range h.blocks {
-		end := h.segment.EndOffset
-		if i+1 < len(h.blocks) {
-			end = h.blocks[i+1].start
-		}
-		if ruledOut[i] {
-			skips = skips.Add(b.start, end)
-		}
-	}
-	return skips, nil
-}
-
-// find returns for each block whether it has a value with the term's hash.
-func (h *Header) find(ctx context.Context, bucket segment.Getter, term skip.Term) ([]bool, error) {
-	hash := newHasher(h.salt).sum(slices.Index(h.Terms, term.Name), term.Value)
-	number, wanted, found := h.pageOf(hash), h.hashInPage(hash), make([]bool, len(h.blocks))
-	page := make([]byte, h.pages[number+1]-h.pages[number])
-	if err := read(ctx, bucket, h.segment, h.pages[number], page); err != nil {
-		return nil, err
-	}
-	return found, h.decodePage(number, page, func(hash uint64, block int) {
-		found[block] = found[block] || hash == wanted
-	})
 }
 
 // Verify reads all pages of the index, about a MiB at a time, and checks their checksums.

@@ -45,6 +45,7 @@ func (s *spool) ReadAt(dst []byte, position int64) (n int, err error) {
 
 // Object is an index that is ready for upload. It can be read for as long as its builder's scratch file exists.
 type Object struct {
+	Header *Header // without the positions of the pages
 	header []byte
 	pages  *io.SectionReader
 }

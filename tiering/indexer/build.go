@@ -3,7 +3,6 @@ package indexer
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"slices"
 	"time"
@@ -39,10 +38,11 @@ func (x *Indexer) indexNext(ctx context.Context, p *partition) (err error) {
 		x.options.Logger.Warn("rebuilding a missing or damaged index", "key", j.key.IndexKey(), "err", err)
 		r.suspected, r.indexBytes = false, 0
 	}
-	size, err := j.run(ctx)
+	object, err := j.run(ctx)
 	switch _, unreadable := errors.AsType[*rewrite.DamagedError](err); {
 	case err == nil:
-		r.indexBytes, r.failure, r.retryAt, p.pending = size, nil, time.Time{}, p.pending[:len(p.pending)-1]
+		r.indexed(object.Header, object.Size(), p.terms)
+		r.failure, r.retryAt, p.pending = nil, time.Time{}, p.pending[:len(p.pending)-1]
 		p.succeeded()
 		return nil
 	case errors.Is(err, errUnwanted) || j.check(ctx) == errUnwanted:
@@ -75,29 +75,31 @@ func (j job) verify(ctx context.Context) error {
 	return header.Verify(ctx, j.options.Bucket)
 }
 
-// run builds and uploads the index, and returns its size.
-func (j job) run(ctx context.Context) (size int64, err error) {
-	if size, err = j.runFrom(ctx, j.readLocal); err == errNotLocal {
-		size, err = j.runFrom(ctx, j.download)
+// run builds and uploads the index. The content of the result can no longer be read.
+func (j job) run(ctx context.Context) (object *index.Object, err error) {
+	if object, err = j.runFrom(ctx, j.readLocal); err == errNotLocal {
+		object, err = j.runFrom(ctx, j.download)
 	}
-	return size, err
+	return object, err
 }
 
-func (j job) runFrom(ctx context.Context, read func(context.Context, func(record.Batch) error) error) (int64, error) {
+func (j job) runFrom(ctx context.Context, read func(context.Context, func(record.Batch) error) error) (
+	*index.Object, error,
+) {
 	scratch, remove := j.options.Scratch()
 	defer remove()
 	builder := index.NewBuilder(index.BuildOptions{
 		Segment: j.key, Terms: j.partition.terms, Salt: kafka.NewUUID(), BlockBytes: j.options.BlockBytes,
-		Scratch: scratch, Heavy: j.options.Heavy,
+		Scratch: scratch, Heavy: j.options.Heavy, Schemas: j.schemasOf(ctx, j.partition),
 	})
 	if err := read(ctx, builder.Add); err != nil {
-		return 0, err
+		return nil, err
 	}
 	object, err := builder.Finish(ctx)
 	if err != nil {
-		return 0, err
+		return nil, err
 	}
-	return object.Size(), j.upload(ctx, object)
+	return object, j.upload(ctx, object)
 }
 
 // upload stores the index. Garbage collection or an erasure may already have looked for it if the segment has left the
@@ -190,7 +192,7 @@ func (j job) readLocal(ctx context.Context, visit func(record.Batch) error) erro
 			sums.add(step)
 		}
 		if err := visit(batch); err != nil {
-			return fmt.Errorf("write the scratch file: %w", err)
+			return err
 		}
 	}
 	return ctx.Err()

@@ -4,12 +4,15 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// Coverage says how much of a partition is indexed. It leaves out hidden segments, and those that get no index because
-// they are small or have lost offsets.
+// Coverage says how much of a partition is indexed. It leaves out hidden segments.
 type Coverage struct {
 	Partition kafka.TopicIDPartition
 	// The size of the segment objects that have an index with all terms, and of those that wait for one.
 	IndexedBytes, PendingBytes int64
+	// UndecodableBytes estimates the part of IndexedBytes that has records which could not be decoded. ExemptBytes is the
+	// size of the segments that get no index, because they are small or have lost offsets.
+	UndecodableBytes, ExemptBytes int64
+	Fields                        []string // the terms of the fields that an indexed record has
 	// The number and size of the index objects.
 	Indexes, IndexBytes int64
 	Err                 string // why indexing is failing, or ""
@@ -30,13 +33,24 @@ func (p *partition) snapshot() snapshot {
 		return s
 	}
 	s.tierBytes = p.tree.Bytes
+	var present uint8
 	for _, r := range p.segments {
+		if r.exempt {
+			s.ExemptBytes += r.entry.ObjectBytes
+			continue
+		}
 		if r.indexBytes > 0 {
+			s.UndecodableBytes, present = s.UndecodableBytes+r.undecodableBytes, present|r.present
 			s.IndexedBytes, s.Indexes, s.IndexBytes = s.IndexedBytes+r.entry.ObjectBytes, s.Indexes+1, s.IndexBytes+r.indexBytes
 			continue
 		}
 		if s.PendingBytes += r.entry.ObjectBytes; r.failure != nil && s.Err == "" {
 			s.Err = r.failure.Error()
+		}
+	}
+	for i, term := range p.terms {
+		if present&(1<<i) != 0 {
+			s.Fields = append(s.Fields, term)
 		}
 	}
 	return s

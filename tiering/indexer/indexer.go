@@ -10,10 +10,12 @@ import (
 	"time"
 
 	"github.com/firnlog/firn/broker/storage"
+	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/heavy"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/limit"
 	"github.com/firnlog/firn/internal/retry"
+	"github.com/firnlog/firn/internal/schema"
 	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/index"
@@ -41,6 +43,8 @@ type Options struct {
 	Rewriter  *rewrite.Rewriter
 	Local     func(kafka.TopicPartition) (*storage.Log, error)
 	Heavy     *heavy.Budget // may be nil
+	// Schemas returns the schema registry of a topic's records.
+	Schemas func(topic string) schema.Source
 	// Scratch returns a temporary file, and the function that removes it.
 	Scratch func() (file segment.Scratch, remove func())
 	// DeleteLate deletes an index unless its segment is still part of the log. tiering.Manager implements it.
@@ -178,7 +182,8 @@ func (x *Indexer) assign() {
 // termsOf returns the terms by which this cluster indexes a topic. A read replica and a topic whose uploads are
 // disabled only use the indexes that exist.
 func (x *Indexer) termsOf(img *image.Image, topic *image.Topic) []string {
-	if topic.Configs[settings.Index] == "" || topic.Attached() {
+	if topic.Configs[settings.Index] == "" || topic.Attached() ||
+		settings.IndexesFields(topic.Configs) && !img.Supports(feature.FieldIndexes) {
 		return nil
 	}
 	cfg, err := settings.ResolveTopic(topic.Configs, x.options.Layers(img).Lookup)

@@ -12,6 +12,7 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/limit"
 	"github.com/firnlog/firn/internal/retry"
+	"github.com/firnlog/firn/internal/skip"
 	"github.com/firnlog/firn/internal/watchdog"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/tiering/index"
@@ -28,7 +29,7 @@ type partition struct {
 	terms []string
 
 	tree     *manifest.Tree // the manifest that the fields below describe; nil before the first listing
-	segments []*remote      // the visible segments that need an index, in order
+	segments []*remote      // the visible segments, in order
 	pending  []*remote      // those to build or check, the next one last
 	changed  bool           // the coverage must be published
 
@@ -37,14 +38,29 @@ type partition struct {
 	failure error
 }
 
-// remote is a segment that needs an index.
+// remote is a remote segment.
 type remote struct {
 	entry      command.SegmentEntry
+	exempt     bool  // it gets no index, because it is small or has lost offsets
 	indexBytes int64 // 0 unless it has an index with all terms
 	suspected  bool  // its index must be checked
+	// From its index: the part of its size that is in undecodable blocks, and a bit for each term that a record has.
+	undecodableBytes int64
+	present          uint8
 	// After a failure that concerns only this segment: the error, and the time of the next attempt.
 	failure error
 	retryAt time.Time
+}
+
+// indexed notes that the segment has an index with the given terms.
+func (r *remote) indexed(header *index.Header, size int64, terms []string) {
+	r.indexBytes, r.undecodableBytes = size, int64(header.UndecodableShare(terms)*float64(r.entry.ObjectBytes))
+	present := header.Present()
+	for i, term := range terms {
+		if slices.Contains(present, term) {
+			r.present |= 1 << i
+		}
+	}
 }
 
 func (p *partition) next() *remote { return p.pending[len(p.pending)-1] }
@@ -64,7 +80,7 @@ func (p *partition) dueAt() time.Time {
 func (p *partition) queue() {
 	p.pending, p.changed = p.pending[:0], true
 	for _, r := range p.segments {
-		if r.indexBytes == 0 || r.suspected {
+		if r.indexBytes == 0 && !r.exempt || r.suspected {
 			p.pending = append(p.pending, r)
 		}
 	}
@@ -152,8 +168,9 @@ func (x *Indexer) follow(ctx context.Context, p *partition) error {
 			watchdog.Progress(ctx)
 			if r := p.find(entry.BaseOffset, entry.UploadID); r != nil {
 				segments = append(segments, r)
-			} else if entry.DataBytes >= minBlocks*x.options.BlockBytes && !manifest.HasLost(entry) {
-				segments = append(segments, &remote{entry: entry})
+			} else {
+				exempt := entry.DataBytes < minBlocks*x.options.BlockBytes || manifest.HasLost(entry)
+				segments = append(segments, &remote{entry: entry, exempt: exempt})
 			}
 		}
 	}
@@ -180,25 +197,27 @@ func (x *Indexer) survey(ctx context.Context, p *partition) (err error) {
 	if err := x.follow(ctx, p); err != nil {
 		return err
 	}
-	check := func(ctx context.Context, r *remote) (*remote, error) {
+	read := func(ctx context.Context, r *remote) (*index.Header, error) {
 		key := p.tree.Key(r.entry)
-		if sizes[key] == 0 {
-			return r, nil
+		if sizes[key] == 0 || r.exempt {
+			return nil, nil
 		}
 		header, err := index.ReadHeader(ctx, x.options.Bucket, key, r.entry.DataBytes)
-		if index.Unusable(err) || errors.Is(err, objectstore.ErrArchived) {
-			return r, nil
+		if index.Unusable(err) || errors.Is(err, objectstore.ErrArchived) || err == nil && header.Size() != sizes[key] {
+			return nil, nil
 		}
-		if err == nil && header.Covers(p.terms) && header.Size() == sizes[key] {
-			r.indexBytes = header.Size()
-		}
-		return r, err
+		return header, err
 	}
-	window := limit.Window[*remote]{Items: objectstore.MaxRequests}
-	for _, err := range limit.Ordered(ctx, window, limit.Each(p.segments), check) {
+	window, rest, schemas := limit.Window[*remote]{Items: objectstore.MaxRequests}, p.segments, x.schemasOf(ctx, p)
+	hasFields := slices.ContainsFunc(p.terms, skip.IsField)
+	for header, err := range limit.Ordered(ctx, window, limit.Each(p.segments), read) {
 		if err != nil {
 			return fmt.Errorf("read the header of an index: %w", err)
 		}
+		if header != nil && header.Covers(p.terms) && (!hasFields || !schemas.outdate(header.Writers)) {
+			rest[0].indexed(header, header.Size(), p.terms)
+		}
+		rest = rest[1:]
 		watchdog.Progress(ctx)
 	}
 	return x.deleteOrphans(ctx, p, sizes)
