@@ -50,11 +50,11 @@ type history struct {
 	unverified  bool              // a verification was requested, possibly before the verifier existed
 	rewriter    *rewrite.Rewriter // gives the log cleaner access to remote segments
 	indexer     *indexer.Indexer
-	schemas     func(topic string) schema.Source // for the indexer; set once the registry exists, before it runs
-	postponed   *pack.Postponed                  // remote segments that were uploaded unpacked, and are still to be packed
-	proof       *marker.Proof                    // checks that all nodes use the same bucket
-	defaults    *storeDefaults                   // enables the backup and tiers the existing topics
-	serving     atomic.Bool                      // the node has opened its listeners, and is not the temporary node of a restore
+	schemas     func(string) schema.Source // by topic, for the indexer; set once the registry exists
+	postponed   *pack.Postponed            // remote segments that were uploaded unpacked, and are still to be packed
+	proof       *marker.Proof              // checks that all nodes use the same bucket
+	defaults    *storeDefaults             // enables the backup and tiers the existing topics
+	serving     atomic.Bool                // the node has opened its listeners, and is not the temporary node of a restore
 }
 
 // openHistory opens the bucket and creates the components of the history stage. They are started later, once all stages

@@ -90,7 +90,7 @@ func (s *service) begin(w http.ResponseWriter, r *http.Request, c *call.Caller, 
 	if q.committed && q.start != startLive { // a live search notes a transaction only if it stays open
 		read.search.Written = &search.Leaders{Topic: log.Topic, Image: log.Image, Send: log.Send}
 	}
-	read.search.Lookup = read.selector.Lookup()
+	read.search.Lookup = read.selector.Lookup(log.Topic.Name)
 	read.search.Pause = func(ctx context.Context, paid int) error {
 		if _, err := bytes.Spend(ctx, int64(paid)); err != nil {
 			return err

@@ -35,6 +35,7 @@ func TestMain(m *testing.M) { testbed.Main(m) }
 
 const (
 	bothTerms  = "key,header:trace"
+	allTerms   = bothTerms + ",value:customer.id"
 	partitions = 2
 	keys       = 150
 )
@@ -71,7 +72,7 @@ func (s *site) newHost(w *testbed.World, name string, settings []string) *testbe
 	return h
 }
 
-// write produces records in batches of five, with random keys, and a header that ten consecutive ones share.
+// write produces records in batches of five, with random keys, a header that ten consecutive ones share, and a field.
 func (s *site) write(count int, options ...kgo.Opt) {
 	client := s.Client(append(options, kgo.DisableIdempotentWrite())...)
 	defer client.Close()
@@ -86,7 +87,7 @@ func (s *site) writeWith(client *kgo.Client, count int) {
 		for range 5 {
 			batch = append(batch, &kgo.Record{
 				Topic: "t", Partition: partition, Key: fmt.Append(nil, "k", s.random.IntN(keys)),
-				Value:   fmt.Appendf(nil, "%0100d", s.written),
+				Value:   fmt.Appendf(nil, `{"customer":{"id":%3d},"n":"%070d"}`, s.written*7%keys, s.written),
 				Headers: []kgo.RecordHeader{{Key: "trace", Value: fmt.Append(nil, s.written/10)}},
 			})
 			s.written++
@@ -171,6 +172,7 @@ func (s *site) coverage() (sum view.TierIndex) {
 		if p.Topic == "t" {
 			sum.Reported, sum.Error = sum.Reported && p.Index.Reported, sum.Error+p.Index.Error
 			sum.PendingBytes, sum.Objects = sum.PendingBytes+p.Index.PendingBytes, sum.Objects+p.Index.Objects
+			sum.UndecodableBytes += p.Index.UndecodableBytes
 			sum.IndexedBytes, sum.Bytes = sum.IndexedBytes+p.Index.IndexedBytes, sum.Bytes+p.Index.Bytes
 		}
 	}

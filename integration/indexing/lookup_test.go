@@ -13,10 +13,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sr"
 
 	"github.com/firnlog/firn"
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/cmd/firn/cli"
+	"github.com/firnlog/firn/cmd/firn/consume"
 	"github.com/firnlog/firn/cmd/firn/replay"
 	"github.com/firnlog/firn/integration/testbed"
 	"github.com/firnlog/firn/internal/records"
@@ -108,6 +110,45 @@ func TestLocalRecordsOfACompactedTopicAreScanned(t *testing.T) {
 		s.Must(s.Alter("t", "local.retention.ms", "1"))
 		time.Sleep(5 * time.Second)
 		s.expectFound(s.Host, "k7", "rules out the others")
+	})
+}
+
+func TestAFieldIsIndexedOnlyFromItsFeatureLevel(t *testing.T) {
+	atSite(t, 1, []string{"firn.initial.version=11"}, []string{"firn.index=key"}, func(s *site) {
+		s.Rejected(s.Alter("t", "firn.index", allTerms), kerr.InvalidConfig, "")
+	})
+}
+
+func TestAMisspelledFieldIsReportedAlthoughTheIndexRulesOutEverything(t *testing.T) {
+	atSite(t, 1, nil, []string{"firn.index=value:customer.id,value:custmer.id"}, func(s *site) {
+		s.write(1000)
+		s.awaitIndexed()
+		_, notes := s.consume(s.Host, "-p 0 -o 0:100 --where customer.id==9999")
+		testbed.ExpectWords(t, notes, "scanning 0 of 100 offsets")
+		_, notes, err := run(cli.WithDial(s.Ctx(), s.Dial), consume.Command(),
+			strings.Fields("t --brokers n0:9092 -p 0 -o 0:100 --where custmer.id==1")...)
+		testbed.ExpectWords(t, fmt.Sprint(notes, err), "scanning 0 of 100 offsets", "no record has the field custmer.id")
+	})
+}
+
+func TestAnIndexIsRebuiltOnceItsSchemasAreKnown(t *testing.T) {
+	atSite(t, 1, []string{"firn.registry.listener=n0:8081"}, []string{"firn.index=value:n"}, func(s *site) {
+		client := s.Client()
+		for n := range byte(200) {
+			s.Must(client.ProduceSync(s.Ctx(), &kgo.Record{Topic: "t", Value: []byte{0, 0, 0, 0, 1, n % 64 * 2}}).FirstErr())
+		}
+		time.Sleep(9 * time.Second)
+		s.awaitIndexed()
+		if sum := s.coverage(); sum.IndexedBytes == 0 || sum.UndecodableBytes != sum.IndexedBytes {
+			s.Fatalf("without the schema: %+v", sum)
+		}
+		transport := &http.Transport{DisableKeepAlives: true, DialContext: s.Dial}
+		registry := testbed.Try(sr.NewClient(sr.URLs("http://n0:8081"), sr.HTTPClient(&http.Client{Transport: transport})))
+		testbed.Try(registry.OrFail(t).RegisterSchema(s.Ctx(), "t-value", testbed.NamedSchema("n"), -1, -1)).OrFail(t)
+		s.Stop()
+		s.Start()
+		s.awaitIndexed()
+		s.Equal("undecodable bytes", s.coverage().UndecodableBytes, int64(0))
 	})
 }
 

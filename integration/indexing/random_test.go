@@ -63,7 +63,7 @@ func events() map[string]func(*site) {
 		"other terms": func(s *site) {
 			s.Must(s.Alter("t", "firn.index", []string{"", "key", "header:trace"}[s.random.IntN(3)]))
 			s.write(200)
-			s.Must(s.Alter("t", "firn.index", bothTerms))
+			s.Must(s.Alter("t", "firn.index", allTerms))
 		},
 	}
 }
@@ -109,6 +109,13 @@ func (s *site) damage() {
 func (s *site) search() (indexed, scanning string) {
 	key, trace := s.random.IntN(keys), s.random.IntN(s.written/10)
 	common := []string{"", " --isolation read_committed", " -p 1", " --since 2000-01-01T00:00:10Z"}[s.random.IntN(4)]
+	if s.random.IntN(2) == 0 {
+		expression := fmt.Sprintf([]string{
+			`customer.id==%[1]d`, `(customer.id)in[%d,%d]`, `customer.id==%d||record.headers.trace=="%d"`,
+			`record.key=="k%d"||customer.id==%d&&record.offset>9`,
+		}[s.random.IntN(4)], key, trace)
+		return "--where " + expression + common, "--where !(!(" + expression + "))" + common
+	}
 	if s.random.IntN(3) == 0 {
 		return fmt.Sprint("--header trace=", trace, common), fmt.Sprint("--filter-header trace=^", trace, "$", common)
 	}
@@ -182,7 +189,7 @@ func TestRandomHistoriesGiveTheSameResultsWithAndWithoutTheIndex(t *testing.T) {
 			var searches []string
 			broker := []string{"firn.tier.merge.bytes=1048576", "firn.tier.roll.ms=2000"}
 			topic := []string{
-				"firn.index=" + bothTerms, "firn.remote.pack=false", "min.cleanable.dirty.ratio=0.2",
+				"firn.index=" + allTerms, "firn.remote.pack=false", "min.cleanable.dirty.ratio=0.2",
 				"local.retention.ms=" + []string{"1", "1", "-2"}[seed%3],
 			}
 			atSite(t, seed, broker, topic, func(s *site) {

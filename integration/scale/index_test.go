@@ -9,6 +9,7 @@ import (
 	"hash/crc32"
 	"io"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -41,18 +42,20 @@ type madeUpIndex struct {
 	header, pages []byte
 }
 
-func newMadeUpIndex(c *Cluster, batches, soughtAt int) madeUpIndex {
+func newMadeUpIndex(c *Cluster, term string, batches, soughtAt int) madeUpIndex {
 	of := segment.Key{Kind: segment.KindSegment, EndOffset: int64(batches)}
 	builder := index.NewBuilder(index.BuildOptions{
-		Segment: of, Terms: []string{"key"}, Scratch: testbed.Try(vfs.NewMem().Create("scratch")).OrFail(c.T),
+		Segment: of, Terms: []string{term}, Scratch: testbed.Try(vfs.NewMem().Create("scratch")).OrFail(c.T),
 	})
-	records, value, key := record.NewBuilder(record.PlainProducer()), make([]byte, indexedBatch/keysPerBatch-16), []byte{}
+	records, key := record.NewBuilder(record.PlainProducer()), []byte{}
+	value := bytes.Repeat([]byte(" "), indexedBatch/keysPerBatch-16)
 	for i := range batches {
 		records.Reset(int64(i))
 		for j := range keysPerBatch {
-			if key = binary.BigEndian.AppendUint64(key[:0], ^uint64(i*keysPerBatch+j)); i == soughtAt && j == 0 {
+			if key = strconv.AppendInt(key[:0], int64(1e7+i*keysPerBatch+j), 10); i == soughtAt && j == 0 {
 				key = append(key[:0], soughtKey...)
 			}
+			_ = append(append(append(value[:0], `{"order":"`...), key...), `"}  `...)
 			records.Append(0, key, value)
 		}
 		c.Must(builder.Add(records.Build()))
@@ -81,9 +84,9 @@ func (m madeUpIndex) ReadAt(dst []byte, position int64) (int, error) {
 
 // terabyte returns a history in which ten segments of partition 0 have the sought key. Of the others, the store has only
 // the indexes, so reading them would fail.
-func terabyte(c *Cluster, segmentBytes int) History {
+func terabyte(c *Cluster, term string, segmentBytes int) History {
 	batches, count := segmentBytes/indexedBatch, 1<<40/segmentBytes/terabyteShards
-	without, with := newMadeUpIndex(c, batches, -1), newMadeUpIndex(c, batches, batches/3)
+	without, with := newMadeUpIndex(c, term, batches, -1), newMadeUpIndex(c, term, batches, batches/3)
 	cluster, now := c.Image().ClusterID, time.Now().Add(-time.Hour).UnixMilli()
 	return func(topic string, partition kafka.TopicIDPartition) (items []command.Item) {
 		stored := func(shape Shape) command.Item {
@@ -100,7 +103,7 @@ func terabyte(c *Cluster, segmentBytes int) History {
 			if partition.Partition == 0 && i%(count/10) == 0 && i/(count/10) < 10 {
 				model, item = with, stored(Shape{
 					BaseOffset: base, FirstTimestamp: now, Batches: batches, ValueBytes: indexedBatch - 72, Key: soughtKey,
-					KeyAt: batches / 3,
+					KeyAt: batches / 3, Order: true,
 				})
 			}
 			model.storeFor(c, segment.KeyOfItem(cluster, partition, item))
@@ -112,20 +115,26 @@ func terabyte(c *Cluster, segmentBytes int) History {
 				items, leaf = append(items, reference), nil
 			}
 		}
-		return append(items, stored(Shape{BaseOffset: int64(count * batches), FirstTimestamp: now, Batches: 1, ValueBytes: 99}))
+		last := Shape{BaseOffset: int64(count * batches), FirstTimestamp: now, Batches: 1, ValueBytes: 99, Order: true}
+		return append(items, stored(last))
 	}
 }
 
 func TestLongIndexFindsTenRecordsInATerabyte(t *testing.T) {
 	for _, goal := range []struct {
+		term, flag   string
 		segmentBytes int
 		most         time.Duration
 		share        float64
-	}{{1 << 30, 3 * time.Second, 0.0001}, {64 << 20, 25 * time.Second, 0.0003}} {
-		t.Run(fmt.Sprint(goal.segmentBytes>>20, "MiB"), func(t *testing.T) {
+	}{
+		{"key", "--key=" + soughtKey, 1 << 30, 3 * time.Second, 0.0001},
+		{"key", "--key=" + soughtKey, 64 << 20, 25 * time.Second, 0.0003},
+		{"value:order", `--where=order == "` + soughtKey + `"`, 1 << 30, 3 * time.Second, 0.0001},
+	} {
+		t.Run(fmt.Sprint(goal.term, ",", goal.segmentBytes>>20, "MiB"), func(t *testing.T) {
 			Run(t, 1, []string{"firn.tier.merge.bytes=0"}, func(c *Cluster) {
-				c.Seed("orders", terabyteShards, terabyte(c, goal.segmentBytes))
-				c.Must(c.Alter("orders", "firn.index", "key"))
+				c.Seed("orders", terabyteShards, terabyte(c, goal.term, goal.segmentBytes))
+				c.Must(c.Alter("orders", "firn.index", goal.term))
 				time.Sleep(2 * time.Minute) // the leader checks which indexes exist
 				c.Bucket.SetRules(objectstoretest.Rule{
 					When: objectstoretest.Always(), Then: objectstoretest.Delay(30 * time.Millisecond),
@@ -133,7 +142,7 @@ func TestLongIndexFindsTenRecordsInATerabyte(t *testing.T) {
 				c.Store.TakeUsage()
 				var records, notes strings.Builder
 				command, began := consume.Command(), time.Now()
-				command.SetArgs([]string{"orders", "--key", soughtKey, "-f", "json", "--brokers", "n1:9092"})
+				command.SetArgs([]string{"orders", goal.flag, "-f", "json", "--brokers", "n1:9092"})
 				command.SetOut(&records)
 				command.SetErr(&notes)
 				c.Must(command.ExecuteContext(cli.WithDial(c.Ctx(), c.Dial)))

@@ -3,6 +3,7 @@ package scale
 import (
 	"context"
 	"encoding/binary"
+	"fmt"
 	"io"
 	"math/rand/v2"
 	"slices"
@@ -29,6 +30,8 @@ type Shape struct {
 	// Key, if set, is the key of the record in batch number KeyAt, which keeps its size. It has less than 64 bytes.
 	Key   string
 	KeyAt int
+	// Order makes the values JSON, in which the field order has the key.
+	Order bool
 }
 
 // Segment is the content of a made-up segment, which any number of partitions can share. Its batches differ only in
@@ -44,10 +47,15 @@ type Segment struct {
 func NewSegment(ctx context.Context, shape Shape) (*Segment, error) {
 	s, value := &Segment{}, make([]byte, shape.ValueBytes)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(value[:len(value)/4])
+	if shape.Order {
+		value = fmt.Appendf(nil, "%-*s", len(value), `{"order":""}`)
+	}
 	builder := record.NewBuilder(record.PlainProducer())
 	builder.Append(shape.FirstTimestamp, nil, value)
 	batch := slices.Clone(builder.Build())
-	builder.Reset(0)
+	if builder.Reset(0); shape.Order {
+		copy(value[len(shape.Key):], `{"order":"`+shape.Key+`"}`)
+	}
 	builder.Append(shape.FirstTimestamp, []byte(shape.Key), value[len(shape.Key):])
 	if shape.Key != "" {
 		s.keyed = map[int64]record.Batch{int64(shape.KeyAt): builder.Build()}

@@ -29,7 +29,8 @@ func conditionFits(text []byte) bool {
 
 // ConditionAsked returns the Where of the lookup that AskLookup put into a request. A malformed one counts as none.
 func ConditionAsked(partition *kmsg.ListOffsetsRequestTopicPartition) (where *skip.Condition) {
-	if text := kafka.Tagged(&partition.UnknownTags, whereTag); !conditionFits(text) || json.Unmarshal(text, &where) != nil {
+	text := kafka.Tagged(&partition.UnknownTags, whereTag)
+	if !conditionFits(text) || json.Unmarshal(text, &where) != nil {
 		return nil
 	}
 	return where

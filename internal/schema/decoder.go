@@ -87,6 +87,7 @@ func typedSchema(writer, newest *format.Schema, unresolved error) knownSchema {
 	known := knownSchema{unresolved: unresolved}
 	if file := writer.Protobuf(); file != nil {
 		view := newProtobufView(newest.Protobuf(), known.fieldMark())
+		known.messages = append(messagesOf(file), messagesOf(newest.Protobuf())...)
 		known.decode, known.asWritten = protobufDecoder(file, view), func(path []string) bool {
 			return !slices.ContainsFunc(messagesOf(file), func(message protoreflect.MessageDescriptor) bool {
 				return !view.asWritten(message, view.readerOf(message), path)

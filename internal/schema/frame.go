@@ -73,6 +73,8 @@ type Frame struct {
 	// Written makes Registry.Decode return the JSON that internal/term reads: unions have no tags, Protobuf fields that
 	// are not in the message are left out, and an Avro date or timestamp is a list of its number and its time.
 	Written bool
+	// Probe, with Typed, makes Registry.Decode answer it instead of decoding.
+	Probe *Probe
 
 	inHeader bool
 	indexes  []byte // the Protobuf message indexes that follow the id in a record header

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"sync"
 	"time"
+
+	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
 const (
@@ -92,6 +94,7 @@ type knownSchema struct {
 	subject    string // of the newest schema, unless that is the writer's
 	unresolved error  // as in Decoded
 	asWritten  func(path []string) bool
+	messages   []protoreflect.MessageDescriptor // of the writer's and the newest schema, for Protobuf
 }
 
 // New returns a Registry that reads schemas from source and caches them.
@@ -143,6 +146,9 @@ func (r *Registry) Decode(ctx context.Context, frame Frame) (Decoded, error) {
 	}
 	if err != nil {
 		return Decoded{}, fmt.Errorf("schema %s: %w", id, err)
+	}
+	if frame.Probe != nil {
+		return Decoded{}, r.probe(ctx, frame, found)
 	}
 	decoded, err := found.decode.charged(ctx, frame)
 	if errors.Is(err, ErrBusy) {

@@ -5,7 +5,10 @@ import (
 	"context"
 	"crypto/sha256"
 	"fmt"
+	"slices"
 	"strings"
+
+	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/firnlog/firn/internal/schema/format"
 )
@@ -43,4 +46,53 @@ func WriterID(name string) (ID, error) {
 	id, err := ParseID(name)
 	id.Global = global
 	return id, err
+}
+
+// Probe asks whether an index of a field shows what a filter sees in the records of one writer. A filter asks through
+// its own Decode, in Frame.Probe, so that the answer depends on the same registry and the same rights as its results.
+type Probe struct {
+	Writer string // from the index
+	Path   []string
+
+	// AsWritten is set if the id has the same schema here, and Registry.AsWritten is true.
+	AsWritten bool
+	// Implied has the canonical values that a filter may see where Protobuf has written nothing.
+	Implied []string
+}
+
+func (r *Registry) probe(ctx context.Context, frame Frame, view knownSchema) error {
+	p := frame.Probe
+	writer, err := r.Writer(ctx, frame.ID)
+	if err != nil || writer != p.Writer || view.unresolved != nil {
+		return err
+	}
+	for _, message := range view.messages {
+		p.Implied = append(p.Implied, "0", "false", "", enumDefault(message, p.Path))
+	}
+	p.Implied = slices.Compact(slices.Sorted(slices.Values(p.Implied)))
+	p.AsWritten, err = r.AsWritten(ctx, frame.ID, frame.Origin, p.Path)
+	return err
+}
+
+// enumDefault returns the name that an unset enum at a path has, or "".
+func enumDefault(message protoreflect.MessageDescriptor, path []string) string {
+	var field protoreflect.FieldDescriptor
+	for _, name := range path {
+		switch {
+		case field != nil && field.IsMap():
+			field = field.MapValue()
+		case message != nil:
+			field = message.Fields().ByName(protoreflect.Name(name))
+		default:
+			return ""
+		}
+		if field == nil {
+			return ""
+		}
+		message = field.Message()
+	}
+	if field == nil || field.Enum() == nil {
+		return ""
+	}
+	return string(field.Enum().Values().Get(0).Name())
 }

@@ -59,7 +59,7 @@ func (e *Evaluator) compile(text string) (code, error) {
 	if c.err != nil {
 		return nil, c.err
 	}
-	e.constantBytes = e.bytes
+	e.constantBytes, e.tree = e.bytes, tree
 	return root.eval, nil
 }
 

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 
+	"cel.dev/cel-go/common/ast"
 	"cel.dev/cel-go/common/types"
 	"cel.dev/cel-go/common/types/ref"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -33,6 +34,7 @@ type Evaluator struct {
 	strict  bool
 	program code                     // nil without an expression
 	times   map[types.String]ref.Val // what asTime returns for the constants of the expression
+	tree    *ast.AST                 // of the expression
 	fields  []field
 	usages  []*usage
 	missing ref.Val // the value of a field that is absent or null

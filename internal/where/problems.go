@@ -26,6 +26,7 @@ type usage struct {
 	text        string
 	bare        bool // it is one word, so it may be text without its quotes
 	tried, seen bool
+	ruledOut    bool   // an index has been asked about it in place of some records
 	similar     string // a field of the first record with nearly the same name
 	probe       func() // sets tried and seen from the current record; nil if only the evaluation can
 }
@@ -104,10 +105,13 @@ func IsMismatch(err error) bool {
 
 func (e *Evaluator) unknown() (problems []string) {
 	for _, use := range e.usages {
-		if !use.tried || use.seen {
+		if !use.tried && !use.ruledOut || use.seen {
 			continue
 		}
 		text := fmt.Sprintf("no record has the field %s (%d checked)", use.text, e.counts.Records)
+		if use.ruledOut {
+			text = strings.TrimSuffix(text, ")") + ", and the index)"
+		}
 		if use.similar != "" {
 			text += "; did you mean " + use.similar + "?"
 		} else if use.bare && e.program != nil {

@@ -75,6 +75,8 @@ func (e *Export) Plan(ctx context.Context, last *Plan, request Request) (_ *Plan
 	if err := e.testWhere(ctx, plan, slices.Concat(filled...)); err != nil {
 		return nil, err
 	}
+	_, widen := e.narrow(ctx, plan, ranges)
+	defer widen()
 	glances, err := e.glanceAt(ctx, plan, slices.Concat(filled...))
 	if err != nil {
 		return nil, err

@@ -89,6 +89,11 @@ func (e *Export) Run(ctx context.Context, plan *Plan, ranges []Range, jobs int) 
 			return Totals{}, err
 		}
 	}
+	scope, widen := e.narrow(ctx, plan, ranges)
+	defer widen()
+	if scope.Left < scope.Offsets {
+		e.note("%s", scope.Note())
+	}
 	if e.Watch != nil {
 		defer e.Watch()()
 	}

@@ -4,13 +4,17 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/broker/record/selector"
+	"github.com/firnlog/firn/internal/records"
 	"github.com/firnlog/firn/internal/schema"
+	"github.com/firnlog/firn/internal/skip"
 	"github.com/firnlog/firn/internal/where"
 )
 
@@ -90,6 +94,35 @@ func (s *rowFilter) selects(topic string, partition int32, it *record.Iterator) 
 	s.record.Topic, s.record.Partition = topic, partition
 	selector.Load(&s.record, it)
 	return s.Match(&s.record)
+}
+
+// finder is a Source whose topic may have an index.
+type finder interface {
+	// Find makes Read and Objects skip what the index rules out in the ranges, one for each partition. A zero lookup ends
+	// that, and so does an error.
+	Find(ctx context.Context, lookup skip.Lookup, ranges []Range) (records.Scope, error)
+}
+
+// narrow makes the source skip the parts of some ranges that the topic's index rules out for Layout.Where, until widen
+// is called. If the lookup fails, all is read.
+func (e *Export) narrow(ctx context.Context, plan *Plan, ranges []Range) (_ records.Scope, widen func()) {
+	source, finds := e.Source.(finder)
+	s, err := e.selectors(ctx, plan.Layout, nil)()
+	if !finds || s == nil || err != nil {
+		return records.Scope{}, func() {}
+	}
+	spans := map[int32]Range{}
+	for _, r := range ranges {
+		if span, found := spans[r.Partition]; found {
+			r.From, r.To = min(r.From, span.From), max(r.To, span.To)
+		}
+		spans[r.Partition] = r
+	}
+	scope, err := source.Find(ctx, s.Lookup(plan.Topic), slices.Collect(maps.Values(spans)))
+	if err != nil {
+		scope = records.Scope{}
+	}
+	return scope, func() { _, _ = source.Find(ctx, skip.Lookup{}, nil) } // that cannot fail
 }
 
 // renamedRecords is the number of records from which a later plan fails if none of them has a field.

@@ -42,7 +42,8 @@ func NewFinder(bucket segment.Getter, unusable func(segment.Key)) *Finder {
 }
 
 // Lookup returns the remote offsets that the indexes rule out. indexed is the topic's firn.index: if its terms cannot
-// decide the lookup, nothing is read. The answer is valid even with an error, and then covers only the earlier segments.
+// decide the lookup, nothing is read. The answer is valid even with an error, and then covers only the earlier
+// segments.
 func (f *Finder) Lookup(ctx context.Context, tree *manifest.Tree, indexed []string, lookup skip.Lookup) (
 	answer skip.Answer, err error,
 ) {

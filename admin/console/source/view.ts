@@ -1146,6 +1146,9 @@ export type TierIndex = {
   objects: number;
   bytes: number;
   error?: string;
+  undecodable_bytes?: number;
+  exempt_bytes?: number;
+  fields?: string[];
 };
 
 export type TierObjects = {

@@ -94,12 +94,15 @@ func (s *Selector) Evaluator() *where.Evaluator {
 	return s.evaluator
 }
 
-// Lookup returns what the selected records must have, as a lookup in a topic's index. It has no range.
-func (s *Selector) Lookup() skip.Lookup {
+// Lookup returns what the selected records must have, as a lookup in a topic's index. It has no range. Do not use
+// s during the lookup.
+func (s *Selector) Lookup(topic string) skip.Lookup {
 	if s == nil {
 		return skip.Lookup{}
 	}
-	return s.criteria.Lookup(s.criteria.DecodesKeys())
+	lookup := s.criteria.Lookup(s.criteria.DecodesKeys())
+	lookup.Where = s.evaluator.Condition(topic, s.criteria.KeyEncoding.IsText())
+	return lookup
 }
 
 // Match reports whether a stored record is selected. After an error, such as an unavailable registry, the caller must

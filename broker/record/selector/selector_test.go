@@ -66,7 +66,7 @@ func TestTheIndexLearnsWhetherKeysAreDecoded(t *testing.T) {
 		{Criteria{Filter: key}, true}, {Criteria{Filter: key, Decoding: DecodeValue}, false},
 		{Criteria{Filter: key, KeyEncoding: records.KeyHex}, false},
 	} {
-		if got := newSelector(t, c.Criteria, nil).Lookup(); got.DecodedKeys != c.want || len(got.Terms) != 1 {
+		if got := newSelector(t, c.Criteria, nil).Lookup("t"); got.DecodedKeys != c.want || len(got.Terms) != 1 {
 			t.Errorf("%+v: %+v", c, got)
 		}
 	}

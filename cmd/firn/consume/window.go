@@ -1,6 +1,7 @@
 package consume
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -20,11 +21,11 @@ const windowHelp = "--since and --until select by each record's timestamp, so th
 	"late. Remote\nsegments outside the window are skipped. Other segments are read to the end, unless you give " +
 	"--max-lateness.\n\n"
 
-// maySkip reports whether there is a time window, an exact key or an exact header, and offset ranges without a match
+// maySkip reports whether there is a time window or a search for exact values, and offset ranges without a match
 // may be skipped. Skipping is off when control records are printed, because a skipped range can contain transaction
 // markers that match.
 func (r *Reading) maySkip() bool {
-	return (!r.window.IsZero() || len(r.query.selector.Lookup().Terms) > 0) && !r.control
+	return (!r.window.IsZero() || !r.query.selector.Lookup("").IsZero()) && !r.control
 }
 
 // findSkipsAtLeaders calls findSkips for each topic, using the time indexes of the partition leaders.
@@ -54,7 +55,7 @@ func (r *Reading) findSkips(ctx context.Context, topic string, index func(int32)
 	if !r.maySkip() {
 		return nil
 	}
-	spans, lookup, scope := maps.Clone(r.left[topic]), r.query.selector.Lookup(), records.Scope{}
+	spans, lookup, scope := maps.Clone(r.left[topic]), r.query.selector.Lookup(topic), records.Scope{}
 	partitions, i := slices.Sorted(maps.Keys(spans)), 0
 	window := limit.Window[int32]{Items: reader.TimeLookups}
 	for skips, err := range limit.Ordered(ctx, window, limit.Each(partitions),
@@ -63,10 +64,12 @@ func (r *Reading) findSkips(ctx context.Context, topic string, index func(int32)
 			if err != nil {
 				return skips, fmt.Errorf("look up the time window in %s partition %d: %w", topic, partition, err)
 			}
-			if err = skips.Narrow(ctx, index(partition), lookup, spans[partition].Start, spans[partition].End); err != nil {
-				err = fmt.Errorf("look up the index of %s partition %d: %w", topic, partition, err)
+			span := spans[partition]
+			if err = skips.Narrow(ctx, index(partition), lookup, span.Start, span.End); err != nil && ctx.Err() == nil {
+				// The scan waits for an election, and reports a failure that lasts.
+				skips.Note = cmp.Or(skips.Note, fmt.Sprintf("scanning it, because the lookup of an index failed: %v", err))
 			}
-			return skips, err
+			return skips, context.Cause(ctx)
 		}) {
 		partition := partitions[i]
 		if i++; err != nil {

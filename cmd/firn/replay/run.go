@@ -46,6 +46,7 @@ type job struct {
 	decode    func(topic string, frame schema.Frame) (schema.Decoded, error)
 	unmatched where.Tally
 	doubts    selector.Notes
+	lookedUp  *selector.Selector // knows which fields the index has found
 
 	expiryNotes []string // what delays the expiry of the records in the target
 }

@@ -146,7 +146,7 @@ func (j *job) skip(missing source.Range, cause string) error {
 	return nil
 }
 
-// prepareSource pins the records that the plan has left, and looks up the filter's key and headers in the index.
+// prepareSource pins the records that the plan has left, and looks up the filter's exact values in the index.
 func (j *job) prepareSource() error {
 	j.source.Pin.Release(j.source.Ctx)
 	j.source.Batches.Window = j.plan.Window
@@ -161,7 +161,8 @@ func (j *job) prepareSource() error {
 	if err != nil {
 		return err
 	}
-	scope, err := j.source.Batches.Find(j.source.Ctx, chosen.Lookup(), left)
+	j.lookedUp = chosen
+	scope, err := j.source.Batches.Find(j.source.Ctx, chosen.Lookup(j.source.Topic), left)
 	if note := scope.Note(); note != "" && err == nil {
 		j.say(note)
 	}

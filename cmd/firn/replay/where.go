@@ -53,7 +53,7 @@ func (j *job) testWhere() error {
 		return nil
 	}
 	defer j.unmatched.Take() // these records are read again
-	r := recordReader{job: j}
+	r := recordReader{job: j, selector: j.lookedUp}
 	visit := func(*kgo.Record, bool) error {
 		if r.selector.Evaluator().Tested() {
 			return errTested
