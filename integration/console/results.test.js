@@ -56,7 +56,7 @@ journey("counts and problems are those of the whole search", shop, async (page) 
       await button(page, "More").click();
     }
     await sees(page.locator("strong"), /(Done|More available): 200 found/);
-    if (await page.getByText("More available").count()) await button(page, "More").click();
+    if (await button(page, "More").count()) await button(page, "More").click();
     await sees(page, "Done: 200 found");
     await sees(page, "; 100 without a field of the expression");
     const [problem, ...others] = await page.locator(".note.warning").allTextContents();
@@ -169,10 +169,7 @@ journey(
       { times: 1 },
     );
     await field(page, "Keep timestamps").check();
-    await Promise.all([
-      page.waitForEvent("requestfinished", (it) => it.url().includes("/replay")),
-      button(page, "Preview").click(),
-    ]);
+    await Promise.all([page.waitForResponse(/\/replay/), button(page, "Preview").click()]);
     await button(page, "Preview").and(page.locator("[aria-disabled=false]")).waitFor();
     assert.equal(await dialog(page).locator(".note").count(), 0);
     await button(page, "Preview").click();
