@@ -64,6 +64,9 @@ func (e *Evaluator) equal(a, b ref.Val) ref.Val {
 	if a, b = e.forComparison(a, b); a.Type() != b.Type() && (!isNumber(a) || !isNumber(b)) {
 		return nil
 	}
+	if !isContainer(a) {
+		return types.Bool(e.spend(1+length(a)/bytesPerStep, 0) && types.Equal(a, b) == types.True)
+	}
 	return types.Bool(e.same(a, b))
 }
 
@@ -75,7 +78,7 @@ func (e *Evaluator) same(a, b ref.Val) bool {
 	first, isFirst := a.(container)
 	second, isSecond := b.(container)
 	if !isFirst || !isSecond {
-		return isFirst == isSecond && types.Equal(a, b) == types.True
+		return isFirst == isSecond && types.Equal(e.forComparison(a, b)) == types.True
 	}
 	if a.Type() != b.Type() || sizeOf(first) != sizeOf(second) {
 		return false
@@ -157,10 +160,10 @@ func (e *Evaluator) in(value ref.Val, all container) ref.Val {
 	if isNull(value) && sizeOf(all) > 0 {
 		return value
 	}
-	if _, found := markedIn(all, value); found {
-		return types.True
+	if field, found := markedIn(all, value); found { // as in has(), a Protobuf field must be set
+		return types.Bool(!field.unset)
 	}
-	var result ref.Val = types.False
+	result := orFalse(e.absent(all))
 	var fits, misfits bool
 	for item := range e.each(all, 1) {
 		if isNull(item) {
@@ -182,6 +185,14 @@ func (e *Evaluator) in(value ref.Val, all container) ref.Val {
 	return result
 }
 
+// orFalse is the result of looking for the name of an absent field, given that field's value: null or a fault.
+func orFalse(absent ref.Val) ref.Val {
+	if isNull(absent) {
+		return types.False
+	}
+	return absent
+}
+
 // hashed returns a replacement of Evaluator.in for a constant, whose time does not depend on the number of items.
 func (e *Evaluator) hashed(all container) func(ref.Val, container) ref.Val {
 	keys := map[any]bool{}
@@ -190,7 +201,9 @@ func (e *Evaluator) hashed(all container) func(ref.Val, container) ref.Val {
 		if key == nil || item.Type() == types.DurationType || !e.spend(0, valueBytes) { // a duration has many spellings
 			return e.in
 		}
-		keys[key] = true
+		if keys[key] = true; item.Type() == types.StringType { // bytes equal its spelling, even if it is a time
+			keys[item] = true
+		}
 		if duration, isDuration := e.asTypeOf(item, types.Duration{}).(types.Duration); isDuration {
 			keys[duration] = true
 		}
@@ -265,8 +278,8 @@ type listKey string
 func (e *Evaluator) keyOfList(list container) any {
 	row := make([]byte, 0, valueBytes)
 	for i := range types.Int(sizeOf(list)) {
-		switch key := e.keyOf(list.Get(i), false).(type) {
-		case nil:
+		switch key := e.keyOf(e.asTime(list.Get(i)), false).(type) {
+		case nil, types.Duration: // a duration has many spellings
 			return nil
 		case types.String:
 			if !e.spend(buildSteps, 0) || len(key) > maxParsedBytes {

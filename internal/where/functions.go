@@ -149,6 +149,9 @@ func (c *compiler) function(name string, operands []term) (function, error) {
 	case overloads.TypeConvertDyn:
 		return func(a, _ ref.Val) ref.Val { return a }, nil
 	case overloads.TypeConvertString, overloads.TypeConvertBytes:
+		if name == overloads.TypeConvertString {
+			standard = withoutExponent(standard)
+		}
 		return func(a, _ ref.Val) ref.Val { return c.ifPaid(2*buildSteps, valueBytes+length(a), standard, a, nil) }, nil
 	case overloads.TypeConvertTimestamp:
 		return func(a, _ ref.Val) ref.Val {

@@ -169,6 +169,11 @@ func (e *Evaluator) valueAt(n *node) ref.Val {
 	return n.parsed
 }
 
+// TookKeyAsText reports whether the last Match has read the whole key as text.
+func (e *Evaluator) TookKeyAsText() bool {
+	return e.key.loaded == e.number && !e.key.framed && e.key.parsed != nil
+}
+
 // isAbsentField reports whether a place is absent because a record lacks a field, rather than a map a key.
 func (n *node) isAbsentField() bool {
 	for n.raw == nil && n.parent != nil {

@@ -55,10 +55,13 @@ func (c *compiler) hasName(name, object term, general code) code {
 	}
 	member := object.origin.node.child(step{name: string(text)})
 	return func() ref.Val {
-		if object.origin.opening() == '{' {
-			return types.Bool(c.find(member) != nil)
+		if object.origin.opening() != '{' {
+			return general()
 		}
-		return general()
+		if c.find(member) != nil {
+			return types.Bool(!member.unset)
+		}
+		return orFalse(c.valueAt(member))
 	}
 }
 

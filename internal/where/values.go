@@ -3,6 +3,7 @@ package where
 import (
 	"bytes"
 	"encoding/base64"
+	"math"
 	"slices"
 	"strconv"
 	"time"
@@ -113,6 +114,16 @@ func parseNumber(raw []byte) ref.Val {
 	}
 	n, _ := strconv.ParseFloat(string(raw), 64) // beyond the range of a double, it is infinite
 	return types.Double(n)
+}
+
+// withoutExponent makes string() spell a double as JSON does. CEL turns the decimal 1234567 into 1.234567e+06.
+func withoutExponent(standard function) function {
+	return func(a, b ref.Val) ref.Val {
+		if n, isDouble := a.(types.Double); isDouble && 1e-6 <= math.Abs(float64(n)) && math.Abs(float64(n)) < 1e21 {
+			return types.String(strconv.FormatFloat(float64(n), 'f', -1, 64))
+		}
+		return standard(a, b)
+	}
 }
 
 func (p *jsonParser) markedValue(mark schema.Mark, content, quoted []byte) ref.Val {
