@@ -44,28 +44,18 @@ type Selector struct {
 	evaluator *where.Evaluator // nil without an expression and fields
 	criteria  Criteria
 	options   Options
-	numbers   []numberKey // what the user may have meant by an exact key that is text
+	others    []otherKey // what the user may have meant by the exact key
+	jsonKey   []byte     // the exact key without white space, or nil if it is not JSON
 
 	view    kgo.Record // reused for the result of View
 	key     []byte
 	compact bytes.Buffer
 }
 
-type numberKey struct {
-	encoding records.KeyEncoding
-	stored   []byte
-}
-
 // New returns a Selector. Its errors start with "where: " or "fields: ".
 func New(criteria Criteria, options Options) (*Selector, error) {
 	s := &Selector{criteria: criteria, options: options, key: []byte{}}
-	if criteria.ExactKey != nil && criteria.KeyEncoding.IsText() {
-		for _, encoding := range []records.KeyEncoding{records.KeyInt, records.KeyLong, records.KeyDouble} {
-			if stored, err := encoding.Parse(criteria.ExactKey); err == nil {
-				s.numbers = append(s.numbers, numberKey{encoding, stored})
-			}
-		}
-	}
+	s.prepareKey()
 	if criteria.Where == "" && criteria.Fields == "" {
 		return s, nil
 	}
@@ -130,9 +120,14 @@ func (s *Selector) Match(record *kgo.Record) (matches bool, err error) {
 	case s.evaluator == nil:
 		return true, nil
 	case s.options.Tally != nil:
-		return s.evaluator.MatchInto(s.options.Tally, s.View(record))
+		matches, err = s.evaluator.MatchInto(s.options.Tally, s.View(record))
+	default:
+		matches, err = s.evaluator.Match(s.View(record))
 	}
-	return s.evaluator.Match(s.View(record))
+	if !matches && s.evaluator.TookKeyAsText() {
+		s.noteBinaryKey(record)
+	}
+	return matches, err
 }
 
 // View returns a record with its key in the KeyEncoding, which is how the Evaluator takes it. The result is valid until
@@ -145,23 +140,6 @@ func (s *Selector) View(record *kgo.Record) *kgo.Record {
 	s.view = *record
 	s.view.Key = s.key
 	return &s.view
-}
-
-func (s *Selector) matchKey(record *kgo.Record) (bool, error) {
-	c := &s.criteria
-	if !c.KeyEncoding.IsText() {
-		return c.IsKey(record.Key) && c.MatchesKey(s.View(record).Key), nil
-	}
-	for _, number := range s.numbers {
-		if bytes.Equal(record.Key, number.stored) {
-			topic := s.topicOf(record)
-			s.options.Notes.add(topic, "number", "topic %s has this key as a binary number, which text does not match: use "+
-				"the key encoding %s", topic, number.encoding)
-		}
-	}
-	return s.matchPart(record, "key", record.Key, schema.KeyHeader, c.DecodesKeys(), func(key []byte) bool {
-		return c.IsKey(key) && c.MatchesKey(key)
-	})
 }
 
 // matchPart applies a filter to a key or value. If that has a schema, the filter gets its JSON, and a string also
