@@ -52,7 +52,7 @@ func TestSearchesAndDownloadsTakeExpressionsAndFields(t *testing.T) {
 			{"?where=n=1", http.StatusBadRequest, `column 2: use == to compare\nn=1\n ^`},
 			{"?where=" + strings.Repeat("n", 1025), http.StatusBadRequest, "1024 bytes"},
 			{"?fields=n" + strings.Repeat(",n", 32), http.StatusBadRequest, "32 fields"},
-			{"?where=" + strings.Repeat(ten, 9) + "true" + strings.Repeat(")", 9), http.StatusOK, "exceeds a broker's limit"},
+			{"?where=" + strings.Repeat(ten, 9) + "a>=-record.offset" + strings.Repeat(")", 9), http.StatusOK, "exceeds a broker's limit"},
 		} {
 			if status, body := c.Get(1, view.PathMessages+"/orders"+call.path); status != call.status || !strings.Contains(body, call.want) {
 				t.Errorf("%.80s: %d %s", call.path, status, body)
