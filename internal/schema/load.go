@@ -9,9 +9,14 @@ import (
 	"github.com/firnlog/firn/internal/schema/subjectname"
 )
 
+// VersionSource is the part of a Source that resolves references.
+type VersionSource interface {
+	Version(ctx context.Context, subject string, version int) (Stored, error)
+}
+
 // Load fetches the schemas that stored references from source, and parses stored. It tolerates defects in the schema
 // that a registry may have accepted.
-func Load(ctx context.Context, source Source, stored Stored) (*format.Schema, error) {
+func Load(ctx context.Context, source VersionSource, stored Stored) (*format.Schema, error) {
 	references, err := referencesOf(ctx, source, stored)
 	if err != nil {
 		return nil, err
@@ -19,7 +24,7 @@ func Load(ctx context.Context, source Source, stored Stored) (*format.Schema, er
 	return parseStored(stored, references)
 }
 
-func referencesOf(ctx context.Context, source Source, stored Stored) ([]format.Reference, error) {
+func referencesOf(ctx context.Context, source VersionSource, stored Stored) ([]format.Reference, error) {
 	return appendReferences(ctx, nil, source, stored, map[Reference]bool{})
 }
 
@@ -33,7 +38,8 @@ func parseStored(stored Stored, references []format.Reference) (*format.Schema, 
 
 // appendReferences appends to dst the schemas that from references, directly or indirectly, with dependencies first. As
 // in the registry, the first reference with a given name wins; for Avro, the first with a given name and subject.
-func appendReferences(ctx context.Context, dst []format.Reference, source Source, from Stored, seen map[Reference]bool,
+func appendReferences(ctx context.Context, dst []format.Reference, source VersionSource, from Stored,
+	seen map[Reference]bool,
 ) ([]format.Reference, error) {
 	_, name := subjectname.Split(from.Subject)
 	// Keep the subject's context prefix as written: an explicit default context overrides the context in the registry's
