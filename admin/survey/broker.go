@@ -78,9 +78,17 @@ func (b *Broker) node(context.Context, bool) (Node, error) {
 
 func (b *Broker) groups(_ context.Context, question groupsQuestion) ([]Group, error) {
 	offsets, shares := map[string][]Place{}, map[string]ShareStates{}
+	replays := map[string][]Replay{}
 	add := func(one group.Committed) {
 		if one.Offset < 0 || question.Topic != "" && one.Topic != question.Topic {
 			return
+		}
+		if question.Replays {
+			replay, found := replayOf(one.Group, one.Topic, one.Metadata)
+			if !found {
+				return
+			}
+			replays[one.Group] = append(replays[one.Group], replay)
 		}
 		offsets[one.Group] = append(offsets[one.Group], Place{one.Topic, one.Partition, one.Offset})
 		if one.Share != nil {
@@ -98,7 +106,7 @@ func (b *Broker) groups(_ context.Context, question groupsQuestion) ([]Group, er
 	// While the coordinator is loading, fall through to List, which reports that as an error.
 	if _, loading := b.options.Groups.Runtime().Shards(); question.Bare && !loading {
 		for name, places := range offsets {
-			groups = append(groups, Group{Name: name, Offsets: places, Shares: shares[name]})
+			groups = append(groups, Group{Name: name, Offsets: places, Shares: shares[name], Replays: replays[name]})
 		}
 		return groups, nil
 	}

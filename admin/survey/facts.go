@@ -93,8 +93,9 @@ func Sum(a, b int64) int64 {
 }
 
 type groupsQuestion struct {
-	Topic string // if set, return only this topic's offsets, and only the groups that have any
-	Bare  bool   // return only names and offsets, which takes one pass over the coordinator state instead of three
+	Replays bool   // with Bare, return only the positions of replays
+	Topic   string // if set, return only this topic's offsets, and only the groups that have any
+	Bare    bool   // return only names and offsets, which takes one pass over the coordinator state instead of three
 }
 
 // Group is a coordinator's report of one group.
@@ -103,6 +104,7 @@ type Group struct {
 	Members           int
 	Offsets           []Place
 	Shares            ShareStates // set only for a share group; Offsets then holds its start offsets
+	Replays           []Replay    // set only for groupsQuestion.Replays
 }
 
 // Place is an offset of a partition.

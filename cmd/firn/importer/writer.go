@@ -72,6 +72,8 @@ type Writer struct {
 	// MayRepeat is true if a restore has kept records that State does not account for, so resuming may write duplicates.
 	// The records could also be another producer's.
 	MayRepeat bool
+	// Source is the id of the topic that the records are copied from. Commit stores it for the receipts of erasures.
+	Source string
 
 	producer *producer
 	ledger   *ledger
@@ -170,7 +172,7 @@ func (w *Writer) Flush() error { return w.producer.flush() }
 // finished.
 func (w *Writer) Commit(state string, done bool) error {
 	at := &w.ledger.next
-	at.row, at.Marked, at.State, at.Done = at.row+1, at.Records, state, done
+	at.row, at.Marked, at.State, at.Done, at.From = at.row+1, at.Records, state, done, w.Source
 	return w.producer.commit([]*ledger{w.ledger}, done && at.Records > 0)
 }
 

@@ -186,7 +186,7 @@ func (s *sender) tick() error {
 }
 
 func (s *sender) commit(done bool) error {
-	s.attempted = s.sent
+	s.attempted, s.writer.Source = s.sent, s.source.TopicID.String()
 	if s.failure = s.writer.Commit(s.plan.encode(), done); s.failure != nil {
 		return s.failure
 	}
