@@ -287,6 +287,7 @@ func (t *transition) confirmTable(cmd command.ConfirmTable) error {
 		addUnreached(e, "table "+e.Table+", which the cluster no longer maintains")
 	}
 	e.Table, e.TableErased, e.TableRows = cmd.Table, true, e.TableRows+cmd.Rows
+	addUnreached(e, cmd.Unreached...)
 	t.noteFormerTables(e, e.Table)
 	t.storeErasure(e)
 	return nil

@@ -135,7 +135,7 @@ func newPartitions(parts *lifecycle.Parts, b *base.Base, h *history, m *membersh
 	p.merger, p.repacker = newRewriters(b, h, func() []merge.Partition { return looked.Tiered(p.cleaner) })
 	p.backup = newBackup(b, h, p)
 	h.backup.Store(p.backup)
-	p.eraser, p.repairer = newEraser(b, h, p), newRepairer(b, h, p)
+	p.eraser, p.repairer = newEraser(b, h, p, deps), newRepairer(b, h, p)
 	return p
 }
 

@@ -1,27 +1,18 @@
 package erasure
 
 import (
-	"bufio"
-	"bytes"
-	"cmp"
 	"context"
-	"errors"
-	"io"
+	"fmt"
 	"net/http"
-	"net/url"
-	"slices"
 	"time"
 
 	"github.com/firnlog/firn/admin/call"
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/cluster/tables"
-	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/limit"
 	"github.com/firnlog/firn/internal/rpc"
-	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/erase"
-	"github.com/firnlog/firn/tiering/erase/keylist"
 )
 
 const (
@@ -59,19 +50,32 @@ func (a *API) Routes() []call.Route {
 		},
 		{
 			Pattern: "POST " + view.PathErase + "/{topic}", Permission: call.AlterCluster,
-			Handler: withFile(orders, call.UntimedJSON(a.order)), StreamsBody: true,
-			Description: "Starts an [Erasure]. The body is a file with one key or `partition:offset` on each line. " +
-				"`format`: `text`, `hex`, `base64` or `offsets`. It also needs Delete on the topic. With `resume=true`, " +
+			Handler: withFile(orders, call.UntimedJSON(a.orderOne)), StreamsBody: true,
+			Description: "Starts an [Erasure]. The body is a file with one key, value or `partition:offset` on each line. " +
+				"`format`: `offsets`, or as in `--key-encoding`. With `field` or `header`, which may be repeated, the lines " +
+				"are their values, and `undecodable` is `erase` or `keep`. It also needs Delete on the topic. " +
+				"With `resume=true`, " +
 				"the body is a line with an earlier order's salt and then its file, which replaces a lost key list. " +
 				"With `all_rows=true`, the topic's table loses every row at the offsets, also those of other records. " +
-				"The status is 409 if erasing the offsets would make an older value current in a compacted topic, " +
-				"or if it is unclear which rows they stand for.",
+				"The status is 409 if the order is [refused](erasure.md#refusals).",
 		},
 		{
 			Pattern: "POST " + view.PathErasureDryRun + "/{topic}", Permission: call.AlterCluster,
-			Handler: withFile(orders, call.UntimedJSON(a.dryRun)), StreamsBody: true,
-			Description: "Takes the body, `format` and `all_rows` of an erasure, reads the whole topic and returns an " +
+			Handler: withFile(orders, call.UntimedJSON(a.dryRunOne)), StreamsBody: true,
+			Description: "Takes the body and parameters of an erasure, reads the whole topic and returns an " +
 				"[ErasureEstimate]. It also needs Delete on the topic.",
+		},
+		{
+			Pattern: "POST " + view.PathErase, Permission: call.AlterCluster,
+			Handler: withFile(orders, call.UntimedJSON(a.order)), StreamsBody: true,
+			Description: "Takes the body and parameters of an erasure and up to 32 of `topic`, and returns an " +
+				"[ErasureOrder]. It starts nothing if one topic is refused. It also needs Delete on the topics.",
+		},
+		{
+			Pattern: "POST " + view.PathErasureDryRun, Permission: call.AlterCluster,
+			Handler: withFile(orders, call.UntimedJSON(a.dryRun)), StreamsBody: true,
+			Description: "Takes the same, reads the topics and returns their [ErasureEstimates]. It also needs Delete on " +
+				"the topics.",
 		},
 	}
 }
@@ -92,107 +96,102 @@ func withFile(orders *limit.Gate, handler call.Handler) call.Handler {
 	}
 }
 
-// read authorizes an erasure request and hashes the keys in its body. It also returns the salt used for request.Digest,
-// the digest of the uploaded file.
-func (a *API) read(r *http.Request, c *call.Caller, resume bool) (request erase.Request, salt string, err error) {
-	ctx, cancel := context.WithTimeout(r.Context(), rpc.MaxTimeout)
-	defer cancel()
-	if err := a.Metadata.CatchUp(ctx); err != nil {
-		return request, "", err
+// explain gives a refusal its status, and names the topic if the request has several.
+func (u *upload) explain(topic string, err error) error {
+	if len(u.requests) > 1 {
+		err = fmt.Errorf("topic %s: %w", topic, err)
 	}
-	topic, err := c.Topic(a.Metadata.Image(), r.PathValue("topic"), access.Delete)
+	if erase.IsRefusal(err) {
+		return call.Reject(http.StatusConflict, "%w", err)
+	}
+	return err
+}
+
+// order examines all topics before it starts the first erasure.
+func (a *API) order(r *http.Request, c *call.Caller) (order view.ErasureOrder, _ error) {
+	u, err := a.read(r, c, true)
 	if err != nil {
-		return request, "", err
+		return order, err
 	}
-	query, err := url.ParseQuery(r.URL.RawQuery)
-	format := cmp.Or(keylist.Format(query.Get("format")), keylist.Text)
-	if resume {
-		query.Del("resume")
-	}
-	if request.AllRows = format == keylist.Offsets && query.Get("all_rows") == "true"; request.AllRows {
-		query.Del("all_rows")
-	}
-	// Reject unknown parameters: ignoring one such as dry_run would start a real erasure.
-	if query.Del("format"); err != nil || len(query) > 0 {
-		return request, "", call.Reject(http.StatusBadRequest, "this route takes no parameter but format, and "+
-			"all_rows=true with offsets")
-	}
-	var proof keylist.Proof
-	hash := func(decode func([][]byte) ([][]byte, error)) (err error) {
-		if request.List, proof, err = readBody(r.Body, format, decode, resume); err != nil {
-			return call.Reject(http.StatusBadRequest, "%w", err)
+	examined := make([]*erase.Examined, len(u.requests))
+	for i := 0; i < len(examined) && !u.resume; i++ {
+		if examined[i], err = a.Eraser.Examine(r.Context(), u.requests[i]); err != nil {
+			return order, u.explain(u.requests[i].Topic, err)
 		}
-		return nil
 	}
-	if request.Unreached, err = a.Tables.WithKeyDecoder(r.Context(), topic, hash); err != nil {
-		return request, "", err
+	for i, request := range u.requests {
+		var status erase.Status
+		if u.resume {
+			status, err = a.Eraser.Resume(r.Context(), request)
+		} else {
+			request = examined[i].Request
+			status, err = a.Eraser.Order(r.Context(), examined[i])
+		}
+		if err != nil && i == 0 {
+			return order, u.explain(request.Topic, err)
+		} else if err != nil { // the response must have the salt of the earlier ones
+			order.Failures = append(order.Failures, u.explain(request.Topic, err).Error())
+			continue
+		}
+		shown := show(status, c.SeesTopic)
+		shown.Salt, shown.Notes = u.salt, a.Eraser.Notes(a.Metadata.Image(), status.TopicID, request)
+		order.Erasures = append(order.Erasures, shown)
+		c.Audit("erasure ordered", "topic", shown.Topic, "id", shown.ID, "entries", shown.Entries)
 	}
-	now, _ := a.Metadata.Image().TopicInfo(topic.Name)
-	if now.ID != topic.ID || settings.ExportOf(now.Configs) != settings.ExportOf(topic.Configs) {
-		return request, "", call.Reject(http.StatusConflict, "the topic or its table changed during the upload: retry")
-	}
-	request.Topic, request.Principal, request.Digest = topic.Name, c.Who.Principal, proof.Digest
-	return request, proof.Salt, nil
+	return order, nil
 }
 
-// readBody hashes a file of keys. With resume, the first line of the body is the salt of the erasure to resume. The
-// salt is not a query parameter, because URLs are logged.
-func readBody(body io.Reader, format keylist.Format, alias keylist.Alias, resume bool) (
-	*keylist.List, keylist.Proof, error,
-) {
-	if !resume {
-		return keylist.Read(body, format, alias)
-	}
-	in := bufio.NewReader(body)
-	salt, err := in.ReadSlice('\n')
-	if err != nil {
-		return nil, keylist.Proof{}, errors.New("the body must start with a line that has the salt")
-	}
-	return keylist.Reread(in, format, alias, string(bytes.TrimSpace(salt)))
-}
-
-// notes returns warnings for the user about an erasure request, such as table rows that it may fail to erase.
-func notes(request erase.Request) []string {
-	list := request.List.Notes()
-	for _, copies := range request.Unreached {
-		list = append(list, "Rows may remain in "+copies+". Erase such keys again as the table shows them.")
-	}
-	return list
-}
-
-func (a *API) order(r *http.Request, c *call.Caller) (view.Erasure, error) {
-	resume, start := r.URL.Query().Get("resume") == "true", a.Eraser.Start
-	if resume {
-		start = a.Eraser.Resume
-	}
-	request, salt, err := a.read(r, c, resume)
+func (a *API) orderOne(r *http.Request, c *call.Caller) (view.Erasure, error) {
+	order, err := a.order(r, c)
 	if err != nil {
 		return view.Erasure{}, err
 	}
-	status, err := start(r.Context(), request)
-	if errors.Is(err, erase.ErrOtherFile) || errors.Is(err, erase.ErrRevival) || errors.Is(err, erase.ErrAmbiguousRows) {
-		err = call.Reject(http.StatusConflict, "%w", err)
-	}
-	if err != nil {
-		return view.Erasure{}, err
-	}
-	shown := show(status, c.SeesTopic)
-	shown.Salt = salt
-	shown.Notes = slices.Concat(notes(request), a.Eraser.Notes(a.Metadata.Image(), status.TopicID, request))
-	c.Audit("erasure ordered", "topic", shown.Topic, "id", shown.ID, "entries", shown.Entries)
-	return shown, nil
+	return order.Erasures[0], nil
 }
 
-func (a *API) dryRun(r *http.Request, c *call.Caller) (view.ErasureEstimate, error) {
-	request, _, err := a.read(r, c, false)
+func (a *API) dryRun(r *http.Request, c *call.Caller) (all view.ErasureEstimates, _ error) {
+	u, err := a.read(r, c, false)
+	if err != nil {
+		return all, err
+	}
+	matched := make([]bool, u.requests[0].List.Len())
+	for _, request := range u.requests {
+		found, err := a.Eraser.DryRun(r.Context(), request)
+		if err != nil {
+			return all, u.explain(request.Topic, err)
+		}
+		for i := range matched {
+			matched[i] = matched[i] || found.Matched[i]
+		}
+		all.Estimates = append(all.Estimates, showEstimate(request, found, c.SeesTopic))
+	}
+	for _, found := range matched {
+		if !found {
+			all.Unmatched++
+		}
+	}
+	return all, nil
+}
+
+func (a *API) dryRunOne(r *http.Request, c *call.Caller) (view.ErasureEstimate, error) {
+	all, err := a.dryRun(r, c)
 	if err != nil {
 		return view.ErasureEstimate{}, err
 	}
-	found, err := a.Eraser.DryRun(r.Context(), request)
-	found.Notes = slices.Concat(notes(request), found.Notes)
-	return view.ErasureEstimate{
-		Topic: request.Topic, ByOffset: request.List.ByOffset(), Entries: found.Entries, Unmatched: found.Unmatched,
-		Records: found.Records, Objects: found.Objects, Bytes: found.Bytes,
-		Notes: append([]string{}, found.Notes...), Obstacles: append([]string{}, found.Obstacles...),
-	}, err
+	return all.Estimates[0], nil
+}
+
+func showEstimate(request erase.Request, found erase.Estimate, sees func(topic string) bool) view.ErasureEstimate {
+	shown := view.ErasureEstimate{
+		Topic: request.Topic, ByOffset: request.List.ByOffset(), Terms: request.List.Terms(), Entries: found.Entries,
+		Unmatched: found.Unmatched, Records: found.Records, Objects: found.Objects, Bytes: found.Bytes,
+		Undecodable: found.Undecodable, Notes: found.Notes, Obstacles: append([]string{}, found.Obstacles...),
+	}
+	for _, copies := range erase.HideTopics(found.Copies, sees) {
+		shown.Notes = append(shown.Notes, "The erasure does not reach "+copies+".")
+	}
+	for _, record := range found.Examples {
+		shown.UndecodableRecords = append(shown.UndecodableRecords, view.UndecodableRecord(record))
+	}
+	return shown
 }

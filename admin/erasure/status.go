@@ -18,7 +18,7 @@ import (
 func show(s erase.Status, sees func(topic string) bool) view.Erasure {
 	shown := view.Erasure{
 		ID: s.ID.Hex(), Topic: s.Topic, State: s.Stage.String(), Principal: s.Principal, OrderedAt: s.OrderedAt,
-		ByOffset: s.ByOffset, Entries: s.Entries, Records: s.Records, Objects: s.Objects, Percent: 100,
+		ByOffset: s.ByOffset, Terms: s.Terms, Entries: s.Entries, Records: s.Records, Objects: s.Objects, Percent: 100,
 		Waiting: append([]string{}, s.Waiting...), Blocked: s.Blocked,
 	}
 	if s.Stage.OnLeaders() && s.Read < s.Offsets {

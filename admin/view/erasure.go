@@ -1,6 +1,6 @@
 package view
 
-// The paths of the erasure routes. PathErase and PathErasureDryRun are followed by a topic name.
+// The paths of the erasure routes. PathErase and PathErasureDryRun are followed by a topic name, if there is only one.
 const (
 	PathErasures      = "/api/v1/erasures"
 	PathErase         = PathErasures + "/topics"
@@ -15,6 +15,13 @@ type Erasures struct {
 	Erasures []Erasure `json:"erasures"` // the newest first
 }
 
+// ErasureOrder is the result of a request to erase records from several topics.
+type ErasureOrder struct {
+	Erasures []Erasure `json:"erasures"` // one for each topic, all with the same salt
+	// Why the erasure of a topic could not be stored after that of the first was.
+	Failures []string `json:"failures,omitempty"`
+}
+
 // Erasure is the progress of a request to erase records from a topic.
 type Erasure struct {
 	ID    string `json:"id"`
@@ -25,9 +32,11 @@ type Erasure struct {
 	Principal string `json:"principal"`  // the user who requested the erasure
 	OrderedAt int64  `json:"ordered_at"` // when the erasure was requested, in Unix milliseconds
 	ByOffset  bool   `json:"by_offset"`  // whether the uploaded file listed offsets instead of keys
-	Entries   int64  `json:"entries"`    // number of distinct keys or offsets in the uploaded file
-	Records   int64  `json:"records"`    // number of records removed from the topic so far
-	Objects   int64  `json:"objects"`    // number of objects rewritten so far
+	// The fields and headers whose values the file listed, such as value:customer.id and header:tenant.
+	Terms   []string `json:"terms,omitempty"`
+	Entries int64    `json:"entries"` // number of distinct keys, values or offsets in the uploaded file
+	Records int64    `json:"records"` // number of records removed from the topic so far
+	Objects int64    `json:"objects"` // number of objects rewritten so far
 	// Percentage of the offsets that the partition leaders have read in the current stage; 100 in stages without such a
 	// scan.
 	Percent int             `json:"percent"`
@@ -64,11 +73,28 @@ type ErasureConfirmation struct {
 type ErasureEstimate struct {
 	Topic     string   `json:"topic"`
 	ByOffset  bool     `json:"by_offset"`
-	Entries   int64    `json:"entries"`   // number of distinct keys or offsets in the uploaded file
-	Unmatched int64    `json:"unmatched"` // number of entries that match no record
+	Terms     []string `json:"terms,omitempty"` // as in an Erasure
+	Entries   int64    `json:"entries"`         // number of distinct keys, values or offsets in the uploaded file
+	Unmatched int64    `json:"unmatched"`       // number of entries that match no record
 	Records   int64    `json:"records"`
 	Objects   int64    `json:"objects"`   // number of objects to rewrite
 	Bytes     int64    `json:"bytes"`     // total size of the objects to rewrite
 	Notes     []string `json:"notes"`     // warnings about the input and the effects on consumers
-	Obstacles []string `json:"obstacles"` // what would keep the erasure from finishing
+	Obstacles []string `json:"obstacles"` // what would keep the erasure from starting or finishing
+	// Number of records whose fields cannot be decoded. With undecodable=erase, records includes them.
+	Undecodable        int64               `json:"undecodable,omitempty"`
+	UndecodableRecords []UndecodableRecord `json:"undecodable_records,omitempty"` // the first 1,000 of them
+}
+
+// UndecodableRecord is a record whose fields an erasure cannot read.
+type UndecodableRecord struct {
+	Partition int32  `json:"partition"`
+	Offset    int64  `json:"offset"`
+	Reason    string `json:"reason"`
+}
+
+// ErasureEstimates is the result of a dry run for several topics.
+type ErasureEstimates struct {
+	Estimates []ErasureEstimate `json:"estimates"` // one for each topic
+	Unmatched int64             `json:"unmatched"` // number of entries that match no record of any topic
 }

@@ -34,9 +34,10 @@ type Erasure struct {
 
 // Erased is the request of ErasedCall.
 type Erased struct {
-	Job  JobID
-	UUID string // the table's id
-	Rows int64
+	Job       JobID
+	UUID      string // the table's id
+	Rows      int64
+	Unreached []string // see command.ConfirmTable
 }
 
 // Keys is the request of DecodeKeysCall.
@@ -91,7 +92,9 @@ func (m *Manager) erased(ctx context.Context, erased Erased) (none struct{}, err
 	if _, err := m.options.Pin(ctx, table.TopicID, nil); err != nil {
 		return none, err
 	}
-	return none, m.options.Propose(ctx, command.ConfirmTable{ID: table.Erasure, Table: table.Table, Rows: erased.Rows})
+	return none, m.options.Propose(ctx, command.ConfirmTable{
+		ID: table.Erasure, Table: table.Table, Rows: erased.Rows, Unreached: erased.Unreached,
+	})
 }
 
 // WithKeyDecoder starts a separate export process, and calls use with a function that decodes record keys into the

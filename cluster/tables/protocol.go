@@ -96,6 +96,7 @@ type Report struct {
 	Location string
 	Start    map[int32]int64 // see Status.Start
 	Next     map[int32]int64 // see Status.Next
+	Excluded []string        // see Status.Excluded
 	Misfits  *Misfits        // nil if unknown, for example because the run failed to load the table
 }
 

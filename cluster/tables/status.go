@@ -50,6 +50,8 @@ type Status struct {
 	// Next maps each partition to the offset at which the table continues. It is nil until a run has loaded the table.
 	Next    map[int32]int64
 	Misfits Misfits
+	// Excluded has the fields that the table leaves out. It is nil until a run has loaded the table.
+	Excluded []string
 	// InheritsSSEC is true if the node's settings make tables inherit the SSE-C key of the cluster's object store.
 	InheritsSSEC bool
 	// InFormerWarehouse is true if the table stays in a warehouse that the broker's settings no longer name.
@@ -78,6 +80,9 @@ func (t *task) apply(r Report, now time.Time) {
 	}
 	if r.Next != nil {
 		s.Next = r.Next
+	}
+	if r.Location != "" {
+		s.Excluded = r.Excluded
 	}
 	if r.Misfits != nil {
 		s.Misfits = *r.Misfits

@@ -121,7 +121,7 @@ func TestErasureByOffsetSparesTheRecordsThatReuseLostOffsets(t *testing.T) {
 	whileErasing(t, nil, func(e *erasing) {
 		e.Configure(4, "t", "remote.log.copy.disable=true")
 		end := e.TierOfT().End
-		testbed.Must(t, e.tryOrder(e.request(keylist.Offsets, fmt.Sprintf("0:3\n0:%d\n7:4\n", end+1))))
+		testbed.Must(t, e.tryOrder(e.request(keylist.Offsets, fmt.Sprintf("0:3\n0:%d\n", end+1))))
 		e.expectBlocked("remote.log.copy.disable")
 		e.Configure(4, "t", "firn.hold=true")
 		e.Sleep(time.Minute)

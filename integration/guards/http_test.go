@@ -148,6 +148,8 @@ func httpRows(o objects) []routeRow {
 		{pattern: "DELETE /api/v1/pack/{topic}", allocates: job},
 		{pattern: "POST /api/v1/erasures/dry-run/{topic}", bodies: keys, allocates: job},
 		{pattern: "POST /api/v1/erasures/topics/{topic}", bodies: keys, allocates: job},
+		{pattern: "POST /api/v1/erasures/dry-run", query: topic, repeat: "field=a", bodies: keys, allocates: job},
+		{pattern: "POST /api/v1/erasures/topics", query: topic, repeat: topic, bodies: keys, allocates: job},
 		{pattern: "GET /api/v1/erasures"},
 		{pattern: "GET /api/v1/erasures/{id}", status: 404},
 

@@ -67,3 +67,52 @@ func TestEraseCommand(t *testing.T) {
 		t.Errorf("the topic has %q", got)
 	}
 }
+
+func TestEraseCommandTakesFieldsAndSeveralTopics(t *testing.T) {
+	t.Parallel()
+	node := Serve(t, Options{Set: []string{shortGrace}})
+	for topic, values := range map[string][]string{"a": {`{"id":42}`, `{"id":1}`, "text"}, "b": {`{"id":"42"}`}} {
+		node.CreateTopic(topic, 1, "remote.storage.enable=true")
+		client := node.Client(kgo.DefaultProduceTopic(topic))
+		for _, value := range values {
+			orFail(t, client.ProduceSync(t.Context(), kgo.KeyStringRecord("\x00\x00\x00\x2a", value)).FirstErr())
+		}
+	}
+	node.CLI("replay", "b", "--to", "copy", "--create").Output(t)
+	node.CLI("replay", "copy", "--to", "copy2", "--create").Output(t)
+	path := filepath.Join(t.TempDir(), "people.txt")
+	orFail(t, os.WriteFile(path, []byte("42\n43\n"), 0o600))
+	erase := func(args string, status int, words ...string) string {
+		t.Helper()
+		got := node.CLI(strings.Fields("erase " + strings.ReplaceAll(args, "FILE", path))...).Run(t)
+		for _, want := range words {
+			if got.Status != status || !strings.Contains(got.Stdout+got.Stderr, want) {
+				t.Errorf("%s: got %+v, want status %d and %q", args, got, status, want)
+			}
+		}
+		return got.Stdout
+	}
+	erase("a --values FILE", 2, "requires --field")
+	erase("a --keys FILE --field id", 2, "require --values")
+	erase("a --values FILE --header id=42", 2, "only a name")
+	erase("a --values FILE --field a[0]", 2, "all items")
+	erase("a b --offsets FILE", 2, "one topic")
+	erase("a b --keys FILE --key-encoding int --dry-run", 0, "4 records from 2 topics", "1 of 2 keys")
+	erase("b a --values FILE --field id --dry-run", 1, "2 records from 2 topics", "a 0:2: it is not JSON",
+		"b: The erasure does not reach the topics that replays have filled from this one: copy, copy2")
+	erase("b a --values FILE --field id", 1, "topic a: 1 record cannot be decoded")
+	erase("status", 0, "no erasures")
+
+	var done view.Erasures
+	orFail(t, json.Unmarshal([]byte(erase("b a --values FILE --field id --undecodable keep --wait -f json", 0, "done")), &done))
+	if b, a := done.Erasures[0], done.Erasures[1]; a.Salt != b.Salt || a.Receipt.InputDigest != b.Receipt.InputDigest {
+		t.Errorf("the erasures have different salts or digests: %+v", done)
+	}
+	receipt := erase("status "+done.Erasures[0].ID, 0, "2 values of the field id", "from this one: copy, copy2")
+	if strings.Contains(receipt, "link") || strings.Contains(receipt, "object versions") {
+		t.Errorf("the receipt has a limit that does not apply: %s", receipt)
+	}
+	if got := node.CLI("consume", "a", "-o", "start:end").Output(t); got != "{\"id\":1}\ntext\n" {
+		t.Errorf("the topic has %q", got)
+	}
+}

@@ -33,7 +33,7 @@ const composeStandIn = `docker() {
 }
 `
 
-// TestTutorialsPrintWhatTheyShow runs the pages of docs/tutorials on free ports. They all get the flights in the same
+// TestTutorialsPrintWhatTheyShow runs the tutorials with flights on free ports. They all get the flights in the same
 // way, so that section runs only once.
 func TestTutorialsPrintWhatTheyShow(t *testing.T) {
 	preparation, _ := readTutorial(t, "keep-seven-years")
@@ -71,6 +71,16 @@ func TestTutorialsPrintWhatTheyShow(t *testing.T) {
 				"FIRN_HTTP_LISTENER="+web, "FIRN_CLIENT_HTTP_URL=http://"+web))
 		})
 	}
+}
+
+func TestTheTutorialOnARequestPrintsWhatItShows(t *testing.T) {
+	t.Parallel()
+	kafka, web := FreeAddress(t), FreeAddress(t)
+	steps := strings.ReplaceAll(readPage(t, "tutorials/answer-a-request.md"), "firn healthcheck", "firn healthcheck --http "+web)
+	followSteps(t, "", steps, []string{
+		"FIRN_LISTENERS=PLAINTEXT://" + kafka, "FIRN_BROKERS=" + kafka, "FIRN_HTTP_LISTENER=" + web,
+		"FIRN_CLIENT_HTTP_URL=http://" + web,
+	})
 }
 
 // tutorial is the Markdown of a page's steps, with the shell function and the variables that they need in a test.

@@ -28,6 +28,7 @@ import (
 
 const (
 	erasedInStorm     = "an erasure removed records and was done while faults lasted"
+	erasedByField     = "an erasure by field removed records"
 	erasedAfterBackup = "a restored cluster finished an erasure"
 	backupSearched    = "a backup object was searched for erased records"
 )
@@ -43,6 +44,9 @@ func erasedRecords(a *actor) {
 				e.searchEverywhere(a)
 				if !a.since(healing) && erase.Describe(image.Empty(), e.stored).Records > 0 {
 					a.reach(erasedInStorm, 1)
+				}
+				if e.stored.Terms != nil && erase.Describe(image.Empty(), e.stored).Records > 0 {
+					a.reach(erasedByField, 1)
 				}
 			}
 		}
@@ -115,7 +119,7 @@ func readErased(a *actor) {
 		for _, e := range done {
 			for _, r := range read.records {
 				if !r.Attrs.IsControl() {
-					e.expectSpared(a, "a response", p.number, r.Offset, kafka.LeaderEpoch(r.LeaderEpoch), r.Key)
+					e.expectSpared(a, "a response", p.number, r.Offset, kafka.LeaderEpoch(r.LeaderEpoch), r.Key, r.Value)
 				}
 			}
 		}
@@ -123,9 +127,11 @@ func readErased(a *actor) {
 }
 
 // expectSpared fails the run if a record that was found should have been erased.
-func (e erasure) expectSpared(a *actor, where string, partition int32, offset int64, epoch kafka.LeaderEpoch, key []byte) {
+func (e erasure) expectSpared(a *actor, where string, partition int32, offset int64, epoch kafka.LeaderEpoch,
+	key, value []byte,
+) {
 	id := kafka.TopicIDPartition{ID: e.topic, Partition: partition}
-	if e.names(e.stored, id, offset, string(key)) &&
+	if e.names(e.stored, id, offset, string(key), value == nil) &&
 		!a.excuse("erased-offset-reused", epoch > e.stored.Partitions[partition].Epoch) {
 		a.failf("erasure %s is done, but %s has %q at offset %d of %s-%d", e.stored.ID.Hex(), where, key, offset,
 			e.stored.Topic, partition)
@@ -139,7 +145,8 @@ func (e erasure) search(a *actor, where string, partition int32, data []byte) {
 			continue
 		}
 		for _ = records.Reset(batch); records.Next(); {
-			e.expectSpared(a, where, partition, records.Offset(), batch.LeaderEpoch(), records.Record().Key)
+			r := records.Record()
+			e.expectSpared(a, where, partition, records.Offset(), batch.LeaderEpoch(), r.Key, r.Value)
 		}
 	}
 }

@@ -312,7 +312,7 @@ func (c *laggingCopy) mayBeErased(a *actor, id kafka.TopicIDPartition, r storedR
 	for _, e := range a.orderedErasures() {
 		for _, saved := range c.roots {
 			for _, stored := range saved.Erasures {
-				if stored.Digest == e.digest && e.names(stored, id, r.offset, r.key) {
+				if stored.Digest == e.digest && e.names(stored, id, r.offset, r.key, r.tombstone) {
 					return true
 				}
 			}

@@ -240,7 +240,7 @@ func (r *restorePoint) namesCoordinator(m *model, topic, key string) bool {
 
 // mayLack reports whether a loss or an erasure explains a missing record. It needs the model's mutex.
 func (r *restorePoint) mayLack(h *history, f *fact) bool {
-	return h.model.mayBeErased(h.id, f.offset, f.key) || h.anyLoss(func(l *loss) bool {
+	return h.model.mayBeErased(h.id, f.offset, f.key, f.tombstone) || h.anyLoss(func(l *loss) bool {
 		return h.model.excuse("lost-before-restore",
 			l.covers(f.offset) && l.follows(f.at) && !l.permitted.After(r.taken.Add(doubtTimeout)))
 	})

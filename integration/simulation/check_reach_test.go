@@ -58,6 +58,7 @@ func rarePaths() []rarePath {
 		{name: linkJobRepeated},
 		{name: linkCopiedAgain},
 		{name: erasedInStorm},
+		{name: erasedByField},
 		{name: erasedAfterBackup},
 		{name: "a merge failed", logs: "failed to merge small remote segments"},
 		{name: "a compaction was overtaken", logs: "abandoned compaction because the log changed"},

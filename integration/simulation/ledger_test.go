@@ -161,6 +161,9 @@ func (p *partition) newRecordOf(a *actor, from origin, key string, tombstone boo
 	r := &kgo.Record{Topic: p.topic.name, Partition: p.number, Timestamp: time.Now(), Key: []byte(key)}
 	if !tombstone {
 		r.Value = fmt.Appendf(nil, "%s %d%s", a.name, number, strings.Repeat(".", p.topic.padding))
+		if a.has("erasure") {
+			r.Value = fmt.Appendf(nil, `{"by":%q,"owner":{"id":%q}}`, r.Value, key) // see ownerField
+		}
 	}
 	for p.writes[contentOf(r)] != nil { // tombstones differ only in their timestamps
 		r.Timestamp = r.Timestamp.Add(-time.Millisecond)

@@ -216,7 +216,7 @@ func (h *history) judgeStart(a *actor, start int64, where string) {
 func (h *history) mayBeCompacted(offset int64) bool {
 	w := h.factAt(offset).write
 	switch {
-	case !w.control && h.model.mayBeErased(h.id, offset, w.key):
+	case !w.control && h.model.mayBeErased(h.id, offset, w.key, w.tombstone):
 		return true
 	case !h.wasCompactedSince(w.sent()):
 		return false

@@ -20,6 +20,9 @@ import (
 // erasedOffsets is the end of the offsets that an erasure lists.
 const erasedOffsets = 300
 
+// ownerField is the field in which a record that is no tombstone repeats its key.
+const ownerField = "value:owner.id"
+
 // erasure is an order that was sent. The model's mutex guards stored.
 type erasure struct {
 	topic  kafka.TopicID
@@ -29,9 +32,9 @@ type erasure struct {
 }
 
 // names reports whether a record is listed, and below the high watermark of the order.
-func (e *erasure) names(stored *image.Erasure, id kafka.TopicIDPartition, offset int64, key string) bool {
+func (e *erasure) names(stored *image.Erasure, id kafka.TopicIDPartition, offset int64, key string, tombstone bool) bool {
 	return stored != nil && id.ID == e.topic && int(id.Partition) < len(stored.Partitions) &&
-		offset < stored.Partitions[id.Partition].End &&
+		offset < stored.Partitions[id.Partition].End && (stored.Terms == nil || !tombstone) &&
 		(e.lines[key] || stored.ByOffset && e.lines[fmt.Sprint(id.Partition, ":", offset)])
 }
 
@@ -58,9 +61,9 @@ func (m *model) followErasures(img *image.Image) {
 }
 
 // mayBeErased needs mu.
-func (m *model) mayBeErased(id kafka.TopicIDPartition, offset int64, key string) bool {
+func (m *model) mayBeErased(id kafka.TopicIDPartition, offset int64, key string, tombstone bool) bool {
 	for _, e := range m.erasures {
-		if e.names(e.stored, id, offset, key) {
+		if e.names(e.stored, id, offset, key, tombstone) {
 			return true
 		}
 	}
@@ -71,7 +74,8 @@ func (m *model) mayBeErased(id kafka.TopicIDPartition, offset int64, key string)
 func (h *history) mayLackKey(key string, offset int64) bool {
 	end := min(max(h.highestEnd, h.end()), max(offset+1, erasedOffsets))
 	for ; len(h.model.erasures) > 0 && offset < end; offset++ {
-		if f := h.factAt(offset); (f == nil || f.key == key) && h.model.mayBeErased(h.id, offset, key) {
+		f := h.factAt(offset)
+		if (f == nil || f.key == key) && h.model.mayBeErased(h.id, offset, key, f != nil && f.tombstone) {
 			return true
 		}
 	}
@@ -81,8 +85,8 @@ func (h *history) mayLackKey(key string, offset int64) bool {
 // versionedBucket keeps deleted objects as old versions. As a feature, it runs before any workload takes the bucket.
 func versionedBucket(a *actor) { a.bucket = objectstore.NewVersionedMemory() }
 
-// eraseRecords erases keys and offsets that the other workloads write, also in topics that are deleted and brought
-// back. The ledgers allow exactly these records to be missing.
+// eraseRecords erases keys, fields and offsets that the other workloads write, also in topics that are deleted and
+// brought back. The ledgers allow exactly these records to be missing.
 func eraseRecords(a *actor) {
 	a.work(func(a *actor) {
 		for started := 0; started < 6 && !a.over(); {
@@ -111,19 +115,28 @@ func orderErasure(a *actor, through product.Inspector) bool {
 	for range oneOf(a.random, 1, 3, 30) {
 		line := fmt.Sprint(modelKey, a.random.IntN(oneOf(a.random, 8, 8, 100)))
 		if format == keylist.Offsets {
-			line = fmt.Sprint(a.random.IntN(len(topic.Partitions)), ":", a.random.IntN(erasedOffsets))
+			partition, end := a.random.IntN(len(topic.Partitions)), int64(5) // an offset beyond the log is refused
+			if tier := topic.Partitions[partition].Tier; tier != nil {
+				end += tier.End
+			}
+			line = fmt.Sprint(partition, ":", a.random.Int64N(min(end, erasedOffsets)))
 		}
 		e.lines[line], file = true, file+line+"\n"
 	}
 	list, proof, err := keylist.Read(strings.NewReader(file), format, nil)
+	if format == keylist.Text && a.random.IntN(2) == 0 {
+		list, proof, err = keylist.ReadValues(strings.NewReader(file), format, []string{ownerField}, "")
+	}
 	a.must("read the key list", err)
 	a.model.mu.Lock()
 	e.digest, a.model.erasures = proof.Digest, append(a.model.erasures, e)
 	a.model.mu.Unlock()
 	ctx, cancel := request()
 	defer cancel()
-	_, err = through.Eraser().Start(ctx, erase.Request{Topic: topic.Name, List: list, Digest: proof.Digest})
-	a.tracef("ordered the erasure of %q from %s: %v", file, topic.Name, err)
+	_, err = through.Eraser().Start(ctx, erase.Request{
+		Topic: topic.Name, List: list, Digest: proof.Digest, Undecodable: erase.KeepUndecodable,
+	})
+	a.tracef("ordered the erasure of %q %v from %s: %v", file, list.Terms(), topic.Name, err)
 	return err == nil
 }
 
@@ -156,5 +169,5 @@ func (s *simulation) hasHoles(topic kafka.TopicID) bool {
 func (s *simulation) mayBeErased(id kafka.TopicIDPartition, r storedRecord) bool {
 	s.model.mu.Lock()
 	defer s.model.mu.Unlock()
-	return s.model.mayBeErased(id, r.offset, r.key)
+	return s.model.mayBeErased(id, r.offset, r.key, r.tombstone)
 }

@@ -23,4 +23,6 @@ const (
 	ErasureFingerprints = 12
 	// firn.index may name fields of the value, whose indexes have format version 2.
 	FieldIndexes = 12
+	// An erasure and its key list name the fields and headers whose values it removes.
+	ErasureTerms = 12
 )

@@ -143,7 +143,7 @@ var imports = []importRow{
 		never:    pebbleAndRaft + " " + buckets + " os",
 	},
 	{
-		packages: "admin/erasure", may: screens + " cluster/tables tiering/erase/...",
+		packages: "admin/erasure", may: screens + " cluster/tables table/exclude tiering/erase/...",
 		never: pebbleAndRaft + " " + buckets + " os",
 	},
 	{

@@ -106,13 +106,18 @@ type ConfirmTable struct {
 	ID    kafka.UUID
 	Table string // the value of firn.export.table
 	Rows  int64
+	// Unreached describes rows that an erasure by terms could not examine. It is encoded only if it is not empty.
+	Unreached []string
 }
 
 // Type is TypeConfirmTable.
 func (ConfirmTable) Type() Type { return TypeConfirmTable }
 
 func (c ConfirmTable) appendBody(dst []byte) []byte {
-	return binary.AppendVarint(AppendString(append(dst, c.ID[:]...), c.Table), c.Rows)
+	if dst = binary.AppendVarint(AppendString(append(dst, c.ID[:]...), c.Table), c.Rows); len(c.Unreached) == 0 {
+		return dst
+	}
+	return AppendList(dst, c.Unreached, AppendString)
 }
 
 // IsErasure reports whether t is an erasure command.
@@ -137,8 +142,40 @@ func readErasureBody(kind Type, c *Cursor) Command {
 			ID: c.UUID(), Stage: c.stage(), At: c.Int64(), ElapsedMs: c.Int64(), Unreached: readList(c, 1, (*Cursor).String),
 		}
 	default:
-		return ConfirmTable{ID: c.UUID(), Table: c.String(), Rows: c.Int64()}
+		confirm := ConfirmTable{ID: c.UUID(), Table: c.String(), Rows: c.Int64()}
+		if c.Remaining() > 0 && c.data[c.position] != 0 {
+			confirm.Unreached = c.someStrings()
+		}
+		return confirm
 	}
+}
+
+// someStrings reads a list that is encoded only if it is not empty.
+func (c *Cursor) someStrings() []string {
+	list := readList(c, 1, (*Cursor).String)
+	if len(list) == 0 {
+		c.Fail("unexpected empty list")
+	}
+	return list
+}
+
+// byTerms takes the place of image.Erasure.ByOffset if Terms follows.
+const byTerms = 2
+
+func appendSelection(dst []byte, e *image.Erasure) []byte {
+	if len(e.Terms) == 0 {
+		return AppendBool(dst, e.ByOffset)
+	}
+	return AppendList(append(dst, byTerms), e.Terms, AppendString)
+}
+
+// terms reads nothing unless the erasure has terms.
+func (c *Cursor) terms() []string {
+	if c.err != nil || c.Remaining() == 0 || c.data[c.position] != byTerms {
+		return nil
+	}
+	c.Uint8()
+	return c.someStrings()
 }
 
 func appendStage(dst []byte, id kafka.UUID, stage image.ErasureStage) []byte {
@@ -165,7 +202,7 @@ func appendVarints(dst []byte, numbers ...int64) []byte {
 func AppendErasure(dst []byte, e *image.Erasure) []byte {
 	dst = append(append(dst, e.ID[:]...), e.TopicID[:]...)
 	dst = binary.AppendVarint(AppendString(AppendString(dst, e.Topic), e.Principal), e.OrderedAt)
-	dst = binary.AppendVarint(AppendBool(AppendString(dst, e.KeyList), e.ByOffset), e.Entries)
+	dst = binary.AppendVarint(appendSelection(AppendString(dst, e.KeyList), e), e.Entries)
 	dst = AppendUUIDs(AppendString(dst, e.Digest), e.Origins)
 	dst = AppendList(dst, e.Namesakes, func(dst []byte, n image.Namesake) []byte {
 		return AppendUUIDs(append(dst, n.ID[:]...), n.Origins)
@@ -183,9 +220,11 @@ func AppendErasure(dst []byte, e *image.Erasure) []byte {
 // Erasure reads what AppendErasure has written.
 func (c *Cursor) Erasure() *image.Erasure {
 	const namesakeBytes, partitionBytes, nodeBytes = 17, 5, 6
+	id, topicID, topic, principal, orderedAt, keyList := c.UUID(), c.UUID(), c.String(), c.String(), c.Int64(), c.String()
+	terms := c.terms()
 	return &image.Erasure{
-		ID: c.UUID(), TopicID: c.UUID(), Topic: c.String(), Principal: c.String(), OrderedAt: c.Int64(),
-		KeyList: c.String(), ByOffset: c.Bool(), Entries: c.Int64(), Digest: c.String(), Origins: c.UUIDs(),
+		ID: id, TopicID: topicID, Topic: topic, Principal: principal, OrderedAt: orderedAt, KeyList: keyList,
+		Terms: terms, ByOffset: terms == nil && c.Bool(), Entries: c.Int64(), Digest: c.String(), Origins: c.UUIDs(),
 		Namesakes: readList(c, namesakeBytes, func(c *Cursor) image.Namesake {
 			return image.Namesake{ID: c.UUID(), Origins: c.UUIDs()}
 		}),

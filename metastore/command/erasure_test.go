@@ -1,10 +1,12 @@
 package command
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/firnlog/firn/internal/golden"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/image"
 )
@@ -44,4 +46,23 @@ func TestErasureCommandsKeepTheirEncoding(t *testing.T) {
 			t.Errorf("%s reads back differently (-want +got): %v\n%s", names[i], err, diff)
 		}
 	}
+}
+
+func TestErasuresByTermsKeepTheirEncodingAndNeedTheirLevel(t *testing.T) {
+	got := ""
+	for _, cmd := range []Command{
+		StartErasure{Erasure: image.Erasure{KeyList: "k", Terms: []string{"header:h", "value:a.b"}, Entries: 4}},
+		ConfirmTable{Table: "a.b", Rows: 2, Unreached: []string{"u"}},
+	} {
+		data := Encode(cmd)
+		decoded, err := Decode(data)
+		if diff := cmp.Diff(cmd, decoded); err != nil || diff != "" {
+			t.Error(err, diff)
+		}
+		if CheckLevel(cmd, Level11) == nil || CheckLevel(cmd, Level12) != nil {
+			t.Errorf("%T has the wrong level", cmd)
+		}
+		got += fmt.Sprintf("%x\n", data)
+	}
+	golden.Check(t, "testdata/erasure-terms.golden", got)
 }

@@ -41,6 +41,14 @@ func CheckLevel(cmd Command, level int16) error {
 		needed = feature.ElectionCeilings
 	case SaveOutcome:
 		needed = feature.SavedOutcomes
+	case StartErasure:
+		if len(c.Erasure.Terms) > 0 {
+			needed = feature.ErasureTerms
+		}
+	case ConfirmTable:
+		if len(c.Unreached) > 0 {
+			needed = feature.ErasureTerms
+		}
 	case HideRecords:
 		if c.ForTable {
 			needed = feature.HiddenForTables

@@ -54,8 +54,10 @@ type Erasure struct {
 	OrderedAt int64
 	KeyList   string // the object in the bucket that lists the records to erase
 	ByOffset  bool   // KeyList contains offsets instead of keys
-	Entries   int64  // the number of entries in KeyList
-	Digest    string // a hash of the requester's input, with a salt that only the requester knows
+	// Terms, if set, are the fields and headers whose values KeyList contains instead of keys, as in package term.
+	Terms   []string
+	Entries int64  // the number of entries in KeyList
+	Digest  string // a hash of the requester's input, with a salt that only the requester knows
 	// Origins lists the clusters that have written objects of the topic, ending with this cluster.
 	Origins []kafka.UUID
 	// Namesakes lists the deleted topics of the same name that still had objects in the bucket at the time of the request.

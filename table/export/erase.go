@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/firnlog/firn/internal/epochs"
 	"github.com/firnlog/firn/table/columns"
@@ -32,6 +33,8 @@ type Erasure struct {
 	// Selects reports whether a record is to be erased. key is either the record's raw key or the decoded form that a
 	// table stores (see TableKeys). Selects is called concurrently.
 	Selects func(partition int32, offset int64, key []byte) bool
+	// Values, if set, takes the place of Selects and IsOther.
+	Values *Values
 	// IsOther reports whether a selected row belongs to another record than the one that was erased at its offset. It is
 	// called concurrently, only for offsets that the table may have used twice, and may be nil.
 	IsOther func(partition int32, offset, timestampMs int64, key []byte) bool
@@ -44,6 +47,9 @@ type erasing struct {
 	last      *Plan
 	lost      Marks
 	epochEnds map[int32]epochs.End // the end offsets of the leader epochs in Erasure.Epochs, by partition
+
+	// For Values: whether a data file was read, and whether a row or dead letter that could not be decoded was kept.
+	examined, undecoded atomic.Bool
 
 	mu sync.Mutex // guards the field below
 	// The misfit counts of the erased rows, to remove from the table's totals, by file path.
@@ -104,6 +110,7 @@ func (e *Export) Erase(ctx context.Context, request Request, erasure Erasure) (r
 	if err := e.Table.purgeVersions(ctx); err != nil {
 		return 0, err
 	}
+	x.reportUnreached()
 	return rows, nil
 }
 
@@ -131,18 +138,21 @@ func (x *erasing) findLost(ctx context.Context) error {
 	return err
 }
 
-// erases reports whether a record is to be removed. If the log has lost records, timestamps are compared too: a lost
-// record can predate the erasure although its offset is above Ends, and a record that reuses a lost offset can be newer
-// although its offset is below Ends.
-func (x *erasing) erases(partition int32, offset, timestampMs int64, key []byte) bool {
+// covers reports whether a record is older than the erasure. If the log has lost records, timestamps are compared too:
+// a lost record can predate the erasure although its offset is above Ends, and a record that reuses a lost offset can
+// be newer although its offset is below Ends.
+func (x *erasing) covers(partition int32, offset, timestampMs int64) bool {
 	if end, known := x.epochEnds[partition]; known && offset >= end.EndOffset && timestampMs >= x.OrderedMs {
 		return false
 	}
-	reused := offset < x.lost[partition].Offset
-	older := partition >= 0 && int(partition) < len(x.Ends) && offset < x.Ends[partition] ||
-		reused && timestampMs < x.OrderedMs
-	return older && x.Selects(partition, offset, key) &&
-		!(reused && x.IsOther != nil && x.IsOther(partition, offset, timestampMs, key))
+	return partition >= 0 && int(partition) < len(x.Ends) && offset < x.Ends[partition] ||
+		offset < x.lost[partition].Offset && timestampMs < x.OrderedMs
+}
+
+// selects reports whether an erasure by key or offset removes a record that it covers.
+func (x *erasing) selects(partition int32, offset, timestampMs int64, key []byte) bool {
+	return x.Selects(partition, offset, key) &&
+		(offset >= x.lost[partition].Offset || x.IsOther == nil || !x.IsOther(partition, offset, timestampMs, key))
 }
 
 // filter rewrites a data file without the erased rows, if it contains any. It returns their number and the replacement
@@ -193,7 +203,7 @@ func (x *erasing) clearMarks(change *iceberg.Change, table *iceberg.Table) {
 	}
 }
 
-// findRows returns the positions of the rows to erase in a data file. It reads only the columns that identify a record.
+// findRows returns the positions of the rows to erase in a data file. It reads only the columns that it needs.
 func (x *erasing) findRows(ctx context.Context, table *iceberg.Table, file *iceberg.DataFile) (
 	*rewrite.Positions, error,
 ) {
@@ -217,6 +227,13 @@ func (x *erasing) findRows(ctx context.Context, table *iceberg.Table, file *iceb
 			return nil, fmt.Errorf("%s lacks the column %s, so its rows cannot be identified", file.Path, column.Name)
 		}
 	}
+	var values *rowMatcher
+	if x.Values != nil {
+		if values, err = x.newRowMatcher(ctx, table, file); err != nil {
+			return nil, err
+		}
+		defer values.reader.Close()
+	}
 	var cells [4]rewrite.Scalar
 	scratch := columns.NewRows(schema, "")
 	for row := range file.Rows {
@@ -225,19 +242,25 @@ func (x *erasing) findRows(ctx context.Context, table *iceberg.Table, file *iceb
 				return nil, err
 			}
 		}
-		partition, offset, key, micros := cells[0], cells[1], cells[2], cells[3]
-		var other []byte
-		if x.last.Layout.Schema == SchemaRegistry {
-			if other, err = qualifiedKey(r, row, key.Bytes, scratch); err != nil {
-				return nil, err
-			}
-		}
-		timestampMs := micros.Number / 1000
+		partition, offset, key, micros := int32(cells[0].Number), cells[1], cells[2].Bytes, cells[3]
+		timestampMs, erased := micros.Number/1000, false
 		if micros.Null {
 			timestampMs = columns.NoTimestamp
 		}
-		erases := func(key []byte) bool { return x.erases(int32(partition.Number), offset.Number, timestampMs, key) }
-		if !offset.Null && (erases(key.Bytes) || other != nil && erases(other)) {
+		switch {
+		case offset.Null || !x.covers(partition, offset.Number, timestampMs):
+		case values != nil:
+			erased, err = values.matches(row)
+		case x.selects(partition, offset.Number, timestampMs, key):
+			erased = true
+		case x.last.Layout.Schema == SchemaRegistry:
+			key, err = qualifiedKey(r, row, key, scratch)
+			erased = key != nil && x.selects(partition, offset.Number, timestampMs, key)
+		}
+		if err != nil {
+			return nil, err
+		}
+		if erased {
 			found.Add(row)
 		}
 	}

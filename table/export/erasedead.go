@@ -82,6 +82,10 @@ func (x *erasing) copyDeadFile(ctx context.Context, info objectstore.ObjectInfo,
 }
 
 func (x *erasing) copyDeadLetters(in *bufio.Reader, out *bufio.Writer) (erased int64, _ error) {
+	var matcher Matcher
+	if x.Values != nil {
+		matcher = x.Values.NewMatcher()
+	}
 	for number := 1; ; number++ {
 		line, err := in.ReadBytes('\n')
 		if err != nil && err != io.EOF { // not errors.Is: the error of a failed request may wrap io.EOF
@@ -100,7 +104,15 @@ func (x *erasing) copyDeadLetters(in *bufio.Reader, out *bufio.Writer) (erased i
 		if err != nil { // omit err, which could quote the record
 			return 0, fmt.Errorf("line %d is not a dead letter: repair or delete the file", number)
 		}
-		if x.erases(letter.Partition, letter.Offset, letter.Timestamp, key) {
+		selected := x.covers(letter.Partition, letter.Offset, letter.Timestamp)
+		if matcher == nil {
+			selected = selected && x.selects(letter.Partition, letter.Offset, letter.Timestamp, key)
+		} else if selected {
+			if selected, err = x.matchesLetter(matcher, &letter); err != nil {
+				return 0, err
+			}
+		}
+		if selected {
 			erased++
 		} else {
 			_, _ = out.Write(line) // Flush returns the error

@@ -124,3 +124,10 @@ func (r *Repair) Survey(ctx context.Context, table *iceberg.Table, data []iceber
 	})
 	return changed, err
 }
+
+// FieldColumns returns the columns of a table, with the record fields that export, the export's own schema, has for
+// them.
+func FieldColumns(table *iceberg.Table, export columns.Schema) (columns.Schema, error) {
+	schema, err := columnsOf(table)
+	return schema.WithFields(export), err
+}

@@ -16,8 +16,13 @@ import (
 	"github.com/firnlog/firn/table/connect"
 )
 
-// wholeValue is the name of the single field in which a record value is wrapped if it is not a struct.
-const wholeValue = "value"
+// WholeValue is the name of the single field in which a record value is wrapped if it is not a struct.
+const WholeValue = "value"
+
+// MayHoldWholeValue reports whether a column may be that of WholeValue, for a value that has fields.
+func MayHoldWholeValue(c columns.Column) bool {
+	return c.Field == WholeValue && (c.Type == columns.JSON || c.Type == columns.List || c.Type == columns.Map)
+}
 
 // compiled is a registry schema prepared for decoding. It is safe for concurrent use.
 type compiled struct {
@@ -38,7 +43,7 @@ type root struct {
 	message *protoMessage
 	json    *connect.Schema     // the type of a JSON Schema's values, always a struct; nil for Avro and Protobuf
 	row     *columns.SourceType // the struct type of a row, for Avro and Protobuf
-	wrapped bool                // true if the value is not a struct, and so is wrapped in the field wholeValue
+	wrapped bool                // true if the value is not a struct, and so is wrapped in the field WholeValue
 	shapes  shapes              // the type's connect.Shape as a Debezium key or row; not set for JSON Schema
 }
 
@@ -65,7 +70,7 @@ func compile(ctx context.Context, source schema.Source, stored schema.Stored) (*
 func newRoot(t *columns.SourceType) *root {
 	r := &root{row: t, wrapped: t.Type != columns.Struct}
 	if r.wrapped {
-		r.row = &columns.SourceType{Type: columns.Struct, Members: []columns.Member{{Name: wholeValue, Type: t}}}
+		r.row = &columns.SourceType{Type: columns.Struct, Members: []columns.Member{{Name: WholeValue, Type: t}}}
 	}
 	r.shapes = shapes{key: sync.OnceValue(r.keyShape), row: sync.OnceValue(r.rowShape)}
 	return r
@@ -75,7 +80,7 @@ func compileJSON(parsed *jsonschema.Schema) (*root, error) {
 	c := jsonCompiler{schema: parsed}
 	r := &root{json: c.element(parsed.Tree())}
 	if r.wrapped = r.json.Type != "struct"; r.wrapped {
-		r.json.Field = wholeValue
+		r.json.Field = WholeValue
 		r.json = &connect.Schema{Type: "struct", Fields: []*connect.Schema{r.json}}
 	}
 	if err := r.json.Resolve(); err != nil {

@@ -98,7 +98,7 @@ func (d *Decoder) decode(record *columns.Record) (_ *connect.Event, err error) {
 		return nil, fmt.Errorf("the value, with schema %s: %w", frame.ID, err)
 	case text != nil:
 		if r.Value = text; d.used.wrapped && string(text) != "null" {
-			d.wrapped = append(append(append(d.wrapped[:0], `{"`+wholeValue+`":`...), text...), '}')
+			d.wrapped = append(append(append(d.wrapped[:0], `{"`+WholeValue+`":`...), text...), '}')
 			r.Value = d.wrapped
 		}
 		return d.events.DecodeJSON(r, d.used.json)

@@ -56,13 +56,7 @@ func (c controllerRole) collect(ctx context.Context, e *image.Erasure) (unreache
 	if err != nil {
 		return nil, err
 	}
-	if table := tableOf(img, e); table != "" { // the table may be in a store that only the export process opens
-		unreached = append(unreached, "the store of table "+table+", if it replicates files or keeps soft-deleted ones, "+
-			"as Azure and Google often do for 7 days",
-			"earlier tables named "+table+" in another warehouse or catalog, if the brokers' settings have changed "+
-				"and those tables were written for a deleted topic or before the cluster had feature level 11")
-	}
-	return append(unreached, objectstore.KeptCopies(ctx, c.options.Bucket)...), nil
+	return append(unreached, c.limits(ctx, img, e)...), nil
 }
 
 // awaitBackup returns a waitError while backup objects from before this stage exist. Newer ones cannot contain erased

@@ -32,7 +32,6 @@ func (c controllerRole) work(ctx context.Context, e *image.Erasure) (err error) 
 		err = c.checkpoint(ctx, e.StageIndex, 1)
 	case image.ErasureCollecting:
 		unreached, err = c.collect(ctx, e)
-		unreached = append(unreached, deadLetterTopics(c.options.Metadata.Image(), e)...)
 	case image.ErasureFinishing:
 		err = c.finish(ctx, e)
 	}

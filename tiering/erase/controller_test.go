@@ -42,7 +42,8 @@ func controllerOf(bucket objectstore.Bucket) controllerRole {
 	return controllerRole{&Eraser{options: Options{
 		Logger: slog.New(slog.DiscardHandler), Metadata: emptyCluster{}, Garbage: emptyCluster{}, Bucket: bucket,
 		Rewriter: rewrite.New(rewrite.Options{Bucket: bucket}), Owns: func(context.Context) error { return nil },
-		NodeID: image.Empty().Controller,
+		NodeID:  image.Empty().Controller,
+		Replays: func(context.Context) (map[kafka.TopicID][]string, bool) { return nil, true },
 	}}}
 }
 

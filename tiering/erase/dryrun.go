@@ -1,8 +1,8 @@
 package erase
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -16,6 +16,7 @@ import (
 	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
+	"github.com/firnlog/firn/tiering/erase/keylist"
 	"github.com/firnlog/firn/tiering/manifest"
 	"github.com/firnlog/firn/tiering/objectstore"
 	"github.com/firnlog/firn/tiering/rewrite"
@@ -23,17 +24,35 @@ import (
 
 // Estimate is the result of a dry run. It describes what the erasure would remove if it started now.
 type Estimate struct {
-	Entries, Unmatched int64 // keys or offsets in the list, and how many of them match no record
-	Records            int64 // matching records, including aborted and hidden ones
-	Objects, Bytes     int64 // number and size of the remote segments that would be rewritten
+	Entries, Unmatched int64  // keys or offsets in the list, and how many of them match no record
+	Matched            []bool // for each entry, whether it matches a record
+	Records            int64  // matching records, including aborted and hidden ones
+	Objects, Bytes     int64  // number and size of the remote segments that would be rewritten
 	Notes              []string
-	Obstacles          []string // problems that would keep the erasure from finishing
+	Obstacles          []string // problems that would keep the erasure from starting or finishing
+	Copies             []string // the lines of Receipt.Unreached that name the targets of replays
+
+	Undecodable int64       // records whose fields are unknown
+	Examples    []Undecoded // the first maxExamples of them
+	withTerm    int64       // records with any value for the list's terms
 }
 
-// Notes returns user-facing warnings about the effects of an erasure on a topic's consumers.
+// Undecoded is a record whose fields are unknown.
+type Undecoded struct {
+	Partition int32
+	Offset    int64
+	Reason    string
+}
+
+// maxExamples bounds the records that an estimate lists.
+const maxExamples = 1000
+
+// Notes returns user-facing warnings about a request, and about the effects of its erasure on the topic's consumers.
 func (r *Eraser) Notes(img *image.Image, id kafka.TopicID, request Request) []string {
 	byOffset := request.List.ByOffset()
-	notes := []string{"The topic will have holes in its offsets, like a compacted one. Old clients may stall at them."}
+	notes := slices.Concat(request.List.Notes(), request.Notes, []string{
+		"The topic will have holes in its offsets, like a compacted one. Old clients may stall at them.",
+	})
 	if r.isCompacted(img, id) && !byOffset {
 		notes = append(notes, "The topic is compacted. Consumers keep their copies until they read a tombstone: produce "+
 			"one for each key after starting the erasure.")
@@ -80,58 +99,51 @@ func (r *Eraser) DryRun(ctx context.Context, request Request) (Estimate, error) 
 		return Estimate{}, err
 	}
 	defer leave()
-	img, topic, err := r.erasable(ctx, request.Topic)
-	var ends []image.ErasedPartition
-	if err == nil {
-		err = retry.Do(ctx, untilFinal(), func() (err error) { ends, err = r.highWatermarks(ctx, topic.ID); return err })
-	}
+	x, err := r.begin(ctx, request)
 	if err != nil {
 		return Estimate{}, err
 	}
-	c := &count{Eraser: r, matched: make([]atomic.Bool, request.List.Len()), room: rewrite.NewRoom(shares)}
-	c.estimate = Estimate{
-		Entries: int64(request.List.Len()), Notes: r.Notes(img, topic.ID, request),
-		Obstacles: r.obstacles(ctx, img, topic),
-	}
 	ctx = objectstore.WithFlow(ctx, dryRunFlow{})
+	found, err := r.count(ctx, x)
+	if err != nil {
+		return Estimate{}, err
+	}
+	if err = r.check(ctx, x, &found); err == nil && reusesOffsets(x.img, x.topic.ID) {
+		_, err = r.identify(ctx, x.img, x.topic, x.Request)
+	}
+	found.Obstacles = slices.Concat(r.obstacles(ctx, x.img, x.topic), found.Obstacles)
+	if IsRefusal(err) || isDamage(err) {
+		found.Obstacles, err = slices.Insert(found.Obstacles, 0, err.Error()), nil
+	}
+	found.Notes, found.Copies = r.Notes(x.img, x.topic.ID, x.Request), r.replayTargets(ctx, x.img, x.topic.ID)
+	return found, err
+}
+
+// count reads the records below x.ends. The caller holds r.counting.
+func (r *Eraser) count(ctx context.Context, x *Examined) (Estimate, error) {
+	c := &count{Eraser: r, matched: make([]atomic.Bool, x.List.Len()), room: rewrite.NewRoom(shares)}
+	c.estimate.Entries = int64(x.List.Len())
 	group, counting := errgroup.WithContext(ctx)
 	group.SetLimit(objectstore.MaxRequests)
-	for i, covered := range ends {
-		t := &target{list: request.List, partition: int32(i), covered: covered, heavy: r.options.Heavy}
+	for i, covered := range x.ends {
+		t := &target{list: x.List, partition: int32(i), covered: covered, heavy: r.options.Heavy}
 		group.Go(func() (err error) {
 			for t.covered.Next < t.covered.End && err == nil {
-				err = retry.Do(counting, untilFinal(), func() error { return c.step(counting, topic.ID, t) })
+				err = retry.Do(counting, untilFinal(), func() error { return c.step(counting, x.topic.ID, t) })
 			}
 			return err
 		})
 	}
 	if err := group.Wait(); err != nil {
-		return Estimate{}, fmt.Errorf("read topic %q: %w", topic.Name, err)
+		return Estimate{}, fmt.Errorf("read topic %q: %w", x.Topic, err)
 	}
+	c.estimate.Matched = make([]bool, len(c.matched))
 	for i := range c.matched {
-		if !c.matched[i].Load() {
+		if c.estimate.Matched[i] = c.matched[i].Load(); !c.estimate.Matched[i] {
 			c.estimate.Unmatched++
 		}
 	}
-	refusal, err := r.refusal(ctx, img, topic, request, ends)
-	c.estimate.Obstacles = slices.Concat(refusal, c.estimate.Obstacles)
-	return c.estimate, err
-}
-
-// refusal returns the reason, if any, for which Start would refuse a request.
-func (r *Eraser) refusal(ctx context.Context, img *image.Image, topic *image.Topic, request Request,
-	ends []image.ErasedPartition,
-) (_ []string, err error) {
-	if r.needsRevivalCheck(img, topic.ID, request.List) {
-		err = r.checkRevivals(ctx, topic.ID, request.List, ends)
-	}
-	if err == nil && reusesOffsets(img, topic.ID) {
-		_, err = r.identify(ctx, img, topic, request)
-	}
-	if errors.Is(err, ErrRevival) || errors.Is(err, ErrAmbiguousRows) || isDamage(err) {
-		return []string{err.Error()}, nil
-	}
-	return nil, err
+	return c.estimate, nil
 }
 
 // enterCounting waits until no other request reads a topic.
@@ -230,9 +242,21 @@ func (t *target) visitLocal(batches []byte, visit func(record.Batch) error) (nex
 // counter returns a visitor that counts matching records. It skips batches that were already counted, which can
 // reappear after a segment merge.
 func (c *count) counter(t *target, into *Estimate) func(record.Batch) error {
-	visit := t.visitor(func(entry int) error {
-		c.matched[entry].Store(true)
-		into.Records++
+	visit := t.visitor(func(offset int64, m *keylist.Match) error {
+		for _, entry := range m.Entries {
+			c.matched[entry].Store(true)
+		}
+		if m.Erase {
+			into.Records++
+		}
+		if m.HasTerm {
+			into.withTerm++
+		}
+		if m.Undecodable != nil {
+			if into.Undecodable++; len(into.Examples) < maxExamples {
+				into.Examples = append(into.Examples, Undecoded{t.partition, offset, m.Undecodable.Error()})
+			}
+		}
 		return nil
 	})
 	return func(batch record.Batch) error {
@@ -291,6 +315,14 @@ func (c *count) add(t *target, next int64, parts ...Estimate) {
 		c.estimate.Bytes += part.Bytes
 		if len(c.estimate.Obstacles) < maxObstacles {
 			c.estimate.Obstacles = slices.Concat(c.estimate.Obstacles, part.Obstacles)
+		}
+		c.estimate.withTerm += part.withTerm
+		if c.estimate.Undecodable += part.Undecodable; len(part.Examples) > 0 {
+			all := append(c.estimate.Examples, part.Examples...) //nolint:gocritic // it is assigned below
+			slices.SortFunc(all, func(a, b Undecoded) int {
+				return cmp.Or(cmp.Compare(a.Partition, b.Partition), cmp.Compare(a.Offset, b.Offset))
+			})
+			c.estimate.Examples = all[:min(len(all), maxExamples)]
 		}
 	}
 }

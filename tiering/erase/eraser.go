@@ -12,6 +12,7 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/retry"
 	"github.com/firnlog/firn/internal/rpc"
+	"github.com/firnlog/firn/internal/schema"
 	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
@@ -76,6 +77,12 @@ type Options struct {
 	// Checkpoint makes the controller write any pending checkpoint now, without waiting for the interval.
 	Checkpoint func(ctx context.Context) error
 	Grace      time.Duration // firn.tier.gc.grace.ms
+	LocalStore bool          // whether the bucket is a directory
+	// Schemas returns the registry that has the schemas of a topic's records.
+	Schemas func(*image.Topic) schema.Source
+	// Replays returns the names of the topics that replays have written to, by their sources. complete is false if a
+	// broker could not be asked.
+	Replays func(ctx context.Context) (targets map[kafka.TopicID][]string, complete bool)
 }
 
 // Eraser starts erasures, and does this node's part of them.

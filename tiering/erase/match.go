@@ -1,6 +1,7 @@
 package erase
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 	"github.com/firnlog/firn/internal/heavy"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/limit"
+	"github.com/firnlog/firn/internal/schema"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/erase/keylist"
@@ -34,13 +36,45 @@ func (t *target) covers(batch record.Batch) bool {
 	return !batch.IsControl() && batch.Count() > 0 && batch.LeaderEpoch() <= t.covered.Epoch
 }
 
-// find returns the index of the key list entry that matches a record, if any. covers must be true for the batch.
-func (t *target) find(batch record.Batch, r *record.Record) (int, bool) {
+// finder matches records with a target. It is not safe for concurrent use.
+type finder struct {
+	*target
+	values *keylist.Matcher // nil for keys and offsets
+	match  keylist.Match
+	err    error // why a record could not be matched; see keylist.Matcher.Match
+}
+
+func (t *target) finder() *finder { return &finder{target: t, values: t.list.Matcher()} }
+
+// find returns what the list says about a record, or nil if that is nothing. covers must be true for the batch.
+func (f *finder) find(batch record.Batch, r *record.Record) *keylist.Match {
 	offset := batch.BaseOffset() + int64(r.OffsetDelta)
-	if offset >= t.covered.End && !(t.lost && batch.LeaderEpoch() < t.covered.Epoch) {
-		return 0, false
+	if offset >= f.covered.End && (!f.lost || batch.LeaderEpoch() >= f.covered.Epoch) || f.err != nil {
+		return nil
 	}
-	return t.list.Find(t.partition, offset, r.Key)
+	if f.values != nil {
+		return f.findValue(r)
+	}
+	entry, found := f.list.Find(f.partition, offset, r.Key)
+	if !found {
+		return nil
+	}
+	f.match = keylist.Match{Erase: true, Entries: append(f.match.Entries[:0], entry)}
+	return &f.match
+}
+
+func (f *finder) findValue(r *record.Record) (m *keylist.Match) {
+	if m, f.err = f.values.Match(r.Value, r.Headers()); m != nil && f.lost {
+		// Like a corrupt copy, one with a schema that the topic did not have may hold anything.
+		m.Erase = m.Erase || errors.Is(m.Undecodable, schema.ErrNotFixed)
+	}
+	return m
+}
+
+// erases reports whether a record is to be erased.
+func (f *finder) erases(batch record.Batch, r *record.Record) bool {
+	m := f.find(batch, r)
+	return m != nil && m.Erase
 }
 
 // mayBeIn reports whether a remote segment may contain a record to erase. The first segment can hold records below its
@@ -52,11 +86,11 @@ func (t *target) mayBeIn(tree *manifest.Tree, entry command.SegmentEntry) bool {
 	return t.list.MayMatch(t.partition, entry.BaseOffset, entry.EndOffset)
 }
 
-// visitor returns a function that calls match for each matching record of a batch. The function is not safe for
-// concurrent use.
-func (t *target) visitor(match func(entry int) error) func(record.Batch) error {
+// visitor returns a function that calls match with each result of finder.find for a batch. The function is not safe
+// for concurrent use.
+func (t *target) visitor(match func(offset int64, m *keylist.Match) error) func(record.Batch) error {
 	var records record.Iterator
-	seen := 0
+	f, seen := t.finder(), 0
 	return func(batch record.Batch) error {
 		if !t.covers(batch) {
 			return nil
@@ -66,13 +100,13 @@ func (t *target) visitor(match func(entry int) error) func(record.Batch) error {
 			if seen++; seen%record.ChooserRecords == 0 {
 				t.heavy.Yield()
 			}
-			if entry, found := t.find(batch, records.Record()); found {
-				if err := match(entry); err != nil {
+			if m := f.find(batch, records.Record()); m != nil {
+				if err := match(records.Offset(), m); err != nil {
 					return err
 				}
 			}
 		}
-		return asDamage(batch, records.Err())
+		return cmp.Or(f.err, asDamage(batch, records.Err()))
 	}
 }
 
@@ -91,9 +125,16 @@ func isDamage(err error) bool {
 
 var errMatch = errors.New("found a match")
 
+func stopAtMatch(_ int64, m *keylist.Match) error {
+	if m.Erase {
+		return errMatch
+	}
+	return nil
+}
+
 // hasMatch reports whether an object contains a record to erase. It stops reading at the first match.
 func (r *Eraser) hasMatch(ctx context.Context, t *target, object rewrite.Stored) (bool, error) {
-	err := r.options.Rewriter.Scan(ctx, object, t.visitor(func(int) error { return errMatch }))
+	err := r.options.Rewriter.Scan(ctx, object, t.visitor(stopAtMatch))
 	if err == errMatch {
 		return true, nil
 	}
@@ -128,7 +169,7 @@ func weightOf(entries []command.SegmentEntry) (weight int64) {
 
 // filter removes the matching records from one remote segment.
 type filter struct {
-	*target
+	*finder
 	erasure   kafka.UUID
 	producers map[int64]storage.LastRecord
 	remoteEnd int64
@@ -156,13 +197,12 @@ func (f *filter) Append(dst []byte, batch record.Batch) ([]byte, error) {
 	if breakage.EraseWholeBatch && !kept.Unchanged && kept.Records > 0 {
 		out = dst
 	}
-	return out, asDamage(batch, err)
+	return out, cmp.Or(f.err, asDamage(batch, err))
 }
 
 // See implements record.Chooser.
 func (f *filter) See(at int, r *record.Record) {
-	_, found := f.find(f.batch, r)
-	f.keep[at] = !found
+	f.keep[at] = !f.erases(f.batch, r)
 }
 
 // Choose implements record.Chooser.

@@ -231,7 +231,7 @@ func (p *pass) rewrite(ctx context.Context, t *target, tree *manifest.Tree, entr
 	}
 	replace := func(ctx context.Context, log *rewrite.Log, old command.SegmentEntry) (command.SegmentEntry, error) {
 		return old, log.Filter(ctx, old, &filter{
-			target: t, erasure: p.erasure.ID, producers: p.leader.Log.LastRecordsOfProducers(), remoteEnd: tree.End,
+			finder: t.finder(), erasure: p.erasure.ID, producers: p.leader.Log.LastRecordsOfProducers(), remoteEnd: tree.End,
 		})
 	}
 	for old, err := range rewrite.InOrder(ctx, log, entries, replace) {

@@ -18,9 +18,10 @@ type Receipt struct {
 	OrderedAt  time.Time `json:"ordered_at"`
 	FinishedAt time.Time `json:"finished_at"`
 	ByOffset   bool      `json:"by_offset"`
-	Entries    int64     `json:"entries"`      // distinct keys or offsets in the input
-	Digest     string    `json:"input_digest"` // the salted SHA-256 of the input file; see keylist.Proof
-	EndOffsets []int64   `json:"end_offsets"`  // for each partition, the offset below which records were erased
+	Terms      []string  `json:"terms,omitempty"` // the fields and headers whose values the input has
+	Entries    int64     `json:"entries"`         // distinct keys, offsets or values in the input
+	Digest     string    `json:"input_digest"`    // the salted SHA-256 of the input file; see keylist.Proof
+	EndOffsets []int64   `json:"end_offsets"`     // for each partition, the offset below which records were erased
 	Records    int64     `json:"records"`
 	Objects    int64     `json:"objects"` // number of rewritten objects
 	Table      string    `json:"table"`   // the exported table that was erased too, or ""
@@ -46,7 +47,7 @@ func newReceipt(e *image.Erasure) *Receipt {
 		Version: 1, ID: e.ID.Hex(), Topic: e.Topic, TopicID: e.TopicID.String(), Principal: e.Principal,
 		OrderedAt: time.UnixMilli(e.OrderedAt).UTC(), FinishedAt: time.UnixMilli(e.FinishedAt).UTC(),
 		ByOffset: e.ByOffset, Entries: e.Entries, Digest: e.Digest, TableRows: e.TableRows,
-		Brokers: []Confirmation{}, Unreached: slices.Clone(e.Unreached),
+		Terms: e.Terms, Brokers: []Confirmation{}, Unreached: slices.Clone(e.Unreached),
 	}
 	for _, p := range e.Partitions {
 		r.EndOffsets, r.Records, r.Objects = append(r.EndOffsets, p.End), r.Records+p.Records, r.Objects+p.Objects
@@ -68,6 +69,10 @@ func newReceipt(e *image.Erasure) *Receipt {
 	} else if e.Table != "" {
 		r.Unreached = append(r.Unreached, "table "+e.Table+", which the cluster no longer maintains")
 	}
+	if slices.Contains(e.Unreached, otherCopies) {
+		return r
+	}
+	// The metadata of release 0.7 has none of the general limits.
 	r.Unreached = append(r.Unreached,
 		"consumers, dead-letter topics and other topics that records were copied to",
 		"exports, and tables that the cluster does not maintain",

@@ -1,6 +1,7 @@
 package erase
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,42 +9,65 @@ import (
 
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/erase/keylist"
+	"github.com/firnlog/firn/tiering/objectstore"
 )
 
 // ErrOtherFile means that a request to resume matches no existing erasure.
-var ErrOtherFile = errors.New("no erasure of this topic was ordered with this file and salt: use the unchanged file")
+var ErrOtherFile = errors.New("no erasure of this topic was ordered with this file and salt: use the unchanged file, " +
+	"and the same fields and headers")
 
 // Resume finds the existing erasure whose input digest matches the request's. If that erasure still needs its key list,
 // and the list is missing or corrupt, Resume uploads it again.
 func (r *Eraser) Resume(ctx context.Context, request Request) (Status, error) {
-	ctx, cancel := context.WithTimeout(ctx, orderTimeout)
-	defer cancel()
-	img, topic, err := r.erasable(ctx, request.Topic)
+	x, err := r.begin(ctx, request)
 	if err != nil {
 		return Status{}, err
 	}
+	img, topic := x.img, x.topic
 	at := slices.IndexFunc(img.Erasures, func(e *image.Erasure) bool {
-		return e.TopicID == topic.ID && e.Digest == request.Digest
+		return e.TopicID == topic.ID && e.Digest == request.Digest && slices.Equal(e.Terms, request.List.Terms())
 	})
 	if at < 0 {
 		return Status{}, ErrOtherFile
 	}
 	e := img.Erasures[at]
 	if e.Stage < image.ErasureFinishing {
-		if _, err = keylist.Load(ctx, r.options.Bucket, e.KeyList); errors.Is(err, keylist.ErrLost) {
+		if _, err = r.lazyList(ctx, e)(); errors.Is(err, keylist.ErrLost) {
 			if !e.TableErased && request.needsFingerprints(topic) && reusesOffsets(img, topic.ID) {
 				return Status{}, fmt.Errorf("%w, and only the lost key list showed which rows are meant: restore that object, "+
 					"or %s", ErrAmbiguousRows, allRowsAdvice)
 			}
-			err = r.replaceList(ctx, e, request.List)
+			if err = r.readSchemas(ctx, x, e); err == nil {
+				err = r.replaceList(ctx, e, x.List)
+			}
 		}
 	}
 	return Describe(img, e), err
 }
 
+// readSchemas reads the records that an erasure by terms covers, so that its new list has their schemas.
+func (r *Eraser) readSchemas(ctx context.Context, x *Examined, e *image.Erasure) error {
+	if e.Terms == nil {
+		return nil
+	}
+	leave, err := r.enterCounting(ctx)
+	if err != nil {
+		return err
+	}
+	defer leave()
+	x.ends = x.ends[:min(len(x.ends), len(e.Partitions))]
+	for i := range x.ends {
+		x.ends[i].End = min(x.ends[i].End, e.Partitions[i].End)
+	}
+	found, err := r.count(objectstore.WithFlow(ctx, dryRunFlow{}), x)
+	return cmp.Or(err, x.checkUndecodable(&found))
+}
+
 func (r *Eraser) replaceList(ctx context.Context, e *image.Erasure, list *keylist.List) error {
-	if err := r.put(ctx, e.KeyList, list.Encode()); err != nil {
-		return fmt.Errorf("store the key list: %w", err)
+	ctx, cancel := context.WithTimeout(ctx, orderTimeout)
+	defer cancel()
+	if err := r.putList(ctx, e.KeyList, list); err != nil {
+		return err
 	}
 	img, err := r.current(ctx)
 	// Delete the key list again if the erasure has stopped needing it during the upload.

@@ -1,6 +1,7 @@
 package erase
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -20,8 +21,8 @@ import (
 )
 
 // In a compacted topic, erasing the newest record of a key would make the value before it current again. An erasure by
-// offset may therefore take a key's newest record only together with all its older values. That includes aborted and
-// hidden ones, and those behind a tombstone, which another erasure may take. Older values need no check.
+// offset or by terms may therefore take a key's newest record only together with all its older values. That includes
+// aborted and hidden ones, and those behind a tombstone, which another erasure may take. Older values need no check.
 
 // maxRevivals limits the keys that a refusal describes.
 const maxRevivals = 5
@@ -38,7 +39,7 @@ type versions struct {
 
 // revivals finds the keys of one partition whose older values an erasure would make current.
 type revivals struct {
-	*target
+	*finder
 	keys    map[[16]byte]*versions       // by the key's hash
 	pending map[int64]map[*versions]bool // by producer id, the keys that its open transaction supersedes
 	records record.Iterator
@@ -46,7 +47,7 @@ type revivals struct {
 
 // needsRevivalCheck reports whether checkRevivals applies to an erasure.
 func (r *Eraser) needsRevivalCheck(img *image.Image, topic kafka.TopicID, list *keylist.List) bool {
-	return list.ByOffset() && r.isCompacted(img, topic)
+	return !list.ByKey() && r.isCompacted(img, topic)
 }
 
 // checkRevivals reads the partitions with listed offsets up to ends, one at a time. It returns ErrRevival if the
@@ -60,10 +61,8 @@ func (r *Eraser) checkRevivals(ctx context.Context, topic kafka.TopicID, list *k
 		if !list.MayMatch(int32(i), 0, covered.End) {
 			continue
 		}
-		v := &revivals{
-			target: &target{list: list, partition: int32(i), covered: covered, heavy: r.options.Heavy},
-			keys:   map[[16]byte]*versions{}, pending: map[int64]map[*versions]bool{},
-		}
+		t := &target{list: list, partition: int32(i), covered: covered, heavy: r.options.Heavy}
+		v := &revivals{finder: t.finder(), keys: map[[16]byte]*versions{}, pending: map[int64]map[*versions]bool{}}
 		err := r.walk(ctx, topic, *v.target, v.mayBeIn, v.collect)
 		if err == nil && len(v.keys) > 0 {
 			err = r.walk(ctx, topic, *v.target, func(*manifest.Tree, command.SegmentEntry) bool { return true }, v.compare)
@@ -86,8 +85,12 @@ func (r *Eraser) checkRevivals(ctx context.Context, topic kafka.TopicID, list *k
 	if count == 0 {
 		return nil
 	}
-	return fmt.Errorf("%w, for %s, such as %s: erase by key, list the older records too, or first produce a new value "+
-		"or tombstone for each key", ErrRevival, human.Count(count, "key"), strings.Join(examples, ", "))
+	advice := "erase by key, "
+	if list.ByOffset() {
+		advice += "list the older records too, "
+	}
+	return fmt.Errorf("%w, for %s, such as %s: %sor first produce a new value or tombstone for each key", ErrRevival,
+		human.Count(count, "key"), strings.Join(examples, ", "), advice)
 }
 
 // walk visits the batches of t.covered in order, and each only once. It skips the remote segments that are not wanted.
@@ -137,11 +140,10 @@ func (v *revivals) each(batch record.Batch, see func(r *record.Record, offset in
 	_ = v.records.Reset(batch) // records.Err returns the error
 	for v.records.Next() {
 		if r := v.records.Record(); r.Key != nil {
-			_, listed := v.find(batch, r)
-			see(r, batch.BaseOffset()+int64(r.OffsetDelta), listed)
+			see(r, batch.BaseOffset()+int64(r.OffsetDelta), v.erases(batch, r))
 		}
 	}
-	return asDamage(batch, v.records.Err())
+	return cmp.Or(v.err, asDamage(batch, v.records.Err()))
 }
 
 func hashOf(key []byte) [16]byte {
@@ -151,11 +153,15 @@ func hashOf(key []byte) [16]byte {
 
 // collect is the first pass, which finds the keys of the listed records.
 func (v *revivals) collect(batch record.Batch) error {
-	return v.each(batch, func(r *record.Record, offset int64, listed bool) {
-		if listed {
+	err := v.each(batch, func(r *record.Record, offset int64, listed bool) {
+		if listed && len(v.keys) <= keylist.MaxEntries {
 			v.keys[hashOf(r.Key)] = &versions{listed: offset, older: -1}
 		}
 	})
+	if len(v.keys) > keylist.MaxEntries {
+		return refuse("the records have more than %d keys: split the file, or erase by key", keylist.MaxEntries)
+	}
+	return err
 }
 
 // compare is the second pass, which finds the other records of those keys.

@@ -91,6 +91,7 @@ func (r *Eraser) fingerprinted(ctx context.Context, topic kafka.TopicID, list *k
 // fingerprinter returns a function that passes each listed record of a batch to add.
 func (t *target) fingerprinter(add func(int32, int64, int64, []byte)) func(record.Batch) error {
 	var records record.Iterator
+	f := t.finder()
 	return func(batch record.Batch) error {
 		if !t.covers(batch) || !t.list.MayMatch(t.partition, batch.BaseOffset(), batch.NextOffset()) {
 			return nil
@@ -98,7 +99,7 @@ func (t *target) fingerprinter(add func(int32, int64, int64, []byte)) func(recor
 		t.heavy.Yield()
 		_ = records.Reset(batch) // records.Err returns the error
 		for records.Next() {
-			if _, listed := t.find(batch, records.Record()); listed {
+			if f.erases(batch, records.Record()) {
 				add(t.partition, records.Offset(), records.Timestamp(), records.Record().Key)
 			}
 		}

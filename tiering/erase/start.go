@@ -11,7 +11,6 @@ import (
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/erase/keylist"
-	"github.com/firnlog/firn/tiering/objectstore"
 )
 
 // Request specifies the records to erase. The caller must have authorized it.
@@ -24,6 +23,23 @@ type Request struct {
 	Unreached []string
 	// AllRows makes an erasure by offset remove every row that the topic's table has at those offsets.
 	AllRows bool
+	// Undecodable says what an erasure by field does with records that cannot be decoded. If it is empty, such records
+	// prevent the erasure.
+	Undecodable string
+	Notes       []string // warnings for the user
+	Table       Table
+}
+
+// The values of Request.Undecodable.
+const (
+	EraseUndecodable = "erase"
+	KeepUndecodable  = "keep"
+)
+
+// Table is what is known of the topic's table.
+type Table struct {
+	Excludes func(path []string) bool // whether the rows lack a field; may be nil
+	Start    map[int32]int64          // by partition, an offset below which the table has no row
 }
 
 // orderTimeout limits the time to store an erasure.
@@ -38,39 +54,33 @@ func listKey(cluster kafka.UUID, orderedAt int64, id kafka.UUID) string {
 	return fmt.Sprintf("%s%020d-%s.keys", listPrefix(cluster), orderedAt, id.Hex())
 }
 
-// Start begins an erasure of the listed records below the current high watermarks. It stores the erasure in the
-// metadata, and the cluster carries it out in the background. An erasure by offset in a compacted topic first reads its
-// partitions, and fails with ErrRevival if it would make an older value current. In a topic with a table, it first
-// reads the listed records, and may fail with ErrAmbiguousRows.
+// Start is Examine followed by Order.
 func (r *Eraser) Start(ctx context.Context, request Request) (Status, error) {
-	finding, stop := context.WithTimeout(ctx, orderTimeout)
-	defer stop()
-	img, topic, err := r.erasable(finding, request.Topic)
-	var checked []image.ErasedPartition
-	if err == nil && r.needsRevivalCheck(img, topic.ID, request.List) {
-		checked, err = r.checkOffsets(ctx, topic.ID, request.List)
-	}
-	if err == nil {
-		request.List, err = r.identify(ctx, img, topic, request)
-	}
+	x, err := r.Examine(ctx, request)
 	if err != nil {
 		return Status{}, err
 	}
+	return r.Order(ctx, x)
+}
+
+// Order begins an erasure of the listed records below the high watermarks. It stores the erasure in the metadata, and
+// the cluster carries it out in the background.
+func (r *Eraser) Order(ctx context.Context, x *Examined) (Status, error) {
 	ctx, cancel := context.WithTimeout(ctx, orderTimeout)
 	defer cancel()
 	order := image.Erasure{
-		ID: kafka.NewUUID(), TopicID: topic.ID, Principal: request.Principal, OrderedAt: r.options.Now().UnixMilli(),
-		ByOffset: request.List.ByOffset(), Entries: int64(request.List.Len()), Digest: request.Digest,
-		Unreached: request.Unreached,
+		ID: kafka.NewUUID(), TopicID: x.topic.ID, Principal: x.Principal, OrderedAt: r.options.Now().UnixMilli(),
+		ByOffset: x.List.ByOffset(), Terms: x.List.Terms(), Entries: int64(x.List.Len()), Digest: x.Digest,
+		Unreached: x.Unreached,
 	}
-	order.KeyList = listKey(img.ClusterID, order.OrderedAt, order.ID)
-	if err := r.put(ctx, order.KeyList, request.List.Encode()); err != nil {
-		return Status{}, fmt.Errorf("store the key list: %w", err)
-	}
-	if err := r.store(ctx, order, request.List, checked); err != nil {
+	order.KeyList = listKey(x.img.ClusterID, order.OrderedAt, order.ID)
+	if err := r.putList(ctx, order.KeyList, x.List); err != nil {
 		return Status{}, err
 	}
-	img = r.options.Metadata.Image()
+	if err := r.store(ctx, order, x); err != nil {
+		return Status{}, err
+	}
+	img := r.options.Metadata.Image()
 	e, found := img.Erasure(order.ID)
 	if !found {
 		return Status{}, fmt.Errorf("erasure %s is not known here yet: %w", order.ID.Hex(), kafka.RequestTimedOut)
@@ -81,39 +91,29 @@ func (r *Eraser) Start(ctx context.Context, request Request) (Status, error) {
 	return Describe(img, e), nil
 }
 
-// checkOffsets runs checkRevivals up to the current high watermarks, and returns them.
-func (r *Eraser) checkOffsets(ctx context.Context, topic kafka.TopicID, list *keylist.List) (
-	ends []image.ErasedPartition, err error,
-) {
-	leave, err := r.enterCounting(ctx)
-	if err != nil {
-		return nil, err
+func (r *Eraser) putList(ctx context.Context, key string, list *keylist.List) error {
+	data := list.Encode()
+	if len(data) > keylist.MaxBytes {
+		return refuse("the values and the topic's schemas take more than %d bytes: split the file", keylist.MaxBytes)
 	}
-	defer leave()
-	err = retry.Do(ctx, untilFinal(), func() (err error) { ends, err = r.highWatermarks(ctx, topic); return err })
-	if err != nil {
-		return nil, err
+	if err := r.put(ctx, key, data); err != nil {
+		return fmt.Errorf("store the key list: %w", err)
 	}
-	return ends, r.checkRevivals(objectstore.WithFlow(ctx, dryRunFlow{}), topic, list, ends)
+	return nil
 }
 
-// store commits a new erasure to the metadata. If that has certainly failed, it deletes the key list. checked is the
-// result of checkOffsets, or nil.
-func (r *Eraser) store(ctx context.Context, order image.Erasure, list *keylist.List, checked []image.ErasedPartition,
-) error {
+// store commits a new erasure to the metadata. If that has certainly failed, it deletes the key list.
+func (r *Eraser) store(ctx context.Context, order image.Erasure, x *Examined) error {
 	unknown := false
 	err := retry.Do(ctx, untilFinal(), func() (err error) {
 		if order.Partitions, err = r.highWatermarks(ctx, order.TopicID); err != nil {
 			return err
 		}
-		for i, now := range order.Partitions {
-			from := int64(0) // of a partition that is new
-			if i < len(checked) {
-				from = checked[i].End
-			}
-			if checked != nil && list.MayMatch(int32(i), from, now.End) {
-				return fmt.Errorf("the file lists offsets of partition %d that were written during the request: check them, "+
-					"and retry: %w", i, kafka.PolicyViolation)
+		for i := 0; x.read && i < len(order.Partitions); i++ {
+			if p := &order.Partitions[i]; i < len(x.ends) {
+				p.End = min(p.End, x.ends[i].End)
+			} else {
+				p.End = 0
 			}
 		}
 		err = r.propose(ctx, command.StartErasure{Erasure: order})
@@ -131,7 +131,8 @@ func (r *Eraser) store(ctx context.Context, order image.Erasure, list *keylist.L
 }
 
 func isFinal(err error) bool {
-	return err == nil || errors.Is(err, kafka.PolicyViolation) || errors.Is(err, kafka.UnknownTopicID) || isDamage(err)
+	return err == nil || errors.Is(err, kafka.PolicyViolation) || errors.Is(err, kafka.UnknownTopicID) || isDamage(err) ||
+		IsRefusal(err)
 }
 
 // untilFinal returns a policy that retries transient errors for up to retryFor.

@@ -36,7 +36,7 @@ func (b *brokerRole) spare(ctx context.Context, e *image.Erasure) func(storage.L
 		if t.list, err = list(); err != nil {
 			return false, err
 		}
-		visit := t.visitor(func(int) error { return errMatch })
+		visit := t.visitor(stopAtMatch)
 		err = b.options.Logs.ScanLeftover(dir, func(batch record.Batch) error { return cmp.Or(ctx.Err(), visit(batch)) })
 		var corrupt *storage.CorruptError
 		if errors.Is(err, errMatch) || errors.As(err, &corrupt) || isDamage(err) {

@@ -167,6 +167,11 @@ export type Erasures = {
   erasures: Erasure[];
 };
 
+export type ErasureOrder = {
+  erasures: Erasure[];
+  failures?: string[];
+};
+
 export type Erasure = {
   id: string;
   topic: string;
@@ -174,6 +179,7 @@ export type Erasure = {
   principal: string;
   ordered_at: number;
   by_offset: boolean;
+  terms?: string[];
   entries: number;
   records: number;
   objects: number;
@@ -203,6 +209,7 @@ export type ErasureConfirmation = {
 export type ErasureEstimate = {
   topic: string;
   by_offset: boolean;
+  terms?: string[];
   entries: number;
   unmatched: number;
   records: number;
@@ -210,6 +217,19 @@ export type ErasureEstimate = {
   bytes: number;
   notes: string[];
   obstacles: string[];
+  undecodable?: number;
+  undecodable_records?: UndecodableRecord[];
+};
+
+export type UndecodableRecord = {
+  partition: number;
+  offset: number;
+  reason: string;
+};
+
+export type ErasureEstimates = {
+  estimates: ErasureEstimate[];
+  unmatched: number;
 };
 export const PathGroups = "/api/v1/groups";
 

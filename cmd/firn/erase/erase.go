@@ -8,52 +8,64 @@ import (
 	"net/url"
 	"os"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/cmd/firn/cli"
 	"github.com/firnlog/firn/internal/human"
+	"github.com/firnlog/firn/internal/records"
+	"github.com/firnlog/firn/internal/term"
 	"github.com/firnlog/firn/tiering/erase/keylist"
 )
 
 // maxFileBytes limits the key file, which is held in memory. It allows 250 bytes per key at the maximum key count.
 const maxFileBytes = 512 << 20
 
-var errNoMatch = errors.New("no record matches the file: check the topic, and that keys are exactly as in the " +
-	"records (--key-encoding)")
+var errNoMatch = errors.New("no record matches the file: check the topic, and that its lines are exactly as in the " +
+	"records (--key-encoding for binary keys)")
 
 type flags struct {
-	keys, encoding, offsets string
-	salt                    string // the value of --resume: the salt that an erasure printed when it was started
-	dryRun, wait, allRows   bool
-	server                  *cli.HTTPFlag
+	keys, encoding, offsets            string
+	values, valueEncoding, undecodable string
+	fields, headers                    []string
+	salt                               string // of --resume: what an erasure printed when it was started
+	dryRun, wait, allRows              bool
+	server                             *cli.HTTPFlag
 }
 
 // Command is `firn erase`.
 func Command() *cobra.Command {
 	cmd := &cobra.Command{
-		Use:   "erase TOPIC {--keys FILE | --offsets FILE}",
-		Short: "Permanently remove records from a topic, by key or offset",
-		Long: "Remove records from a tiered topic: from the bucket and its object versions, all replicas and caches,\n" +
-			"and the topic's table. Other records keep their offsets. There is no prompt and no undo.\n" +
+		Use:   "erase TOPIC... {--keys FILE | --values FILE | --offsets FILE}",
+		Short: "Permanently remove records from topics, by key, field, header or offset",
+		Long: "Remove records from tiered topics: from the bucket and its object versions, all replicas and caches,\n" +
+			"and each topic's table. Other records keep their offsets. There is no prompt and no undo.\n" +
 			"The command returns when the order is stored. With --dry-run or --wait, the exit status is 1 if no\n" +
 			"record matches.\n\n" +
-			"In a compacted topic, --offsets first reads the partitions, and is refused if it would make an older\n" +
-			"value of a key current again.",
-		Example: "  firn erase orders --keys customers.txt --dry-run\n  firn erase orders --keys customers.txt --wait",
-		Args:    cli.Takes(cobra.ExactArgs(1)),
+			"--values first reads the topics, and --offsets the partitions of a compacted topic. If the order is\n" +
+			"refused for one topic, nothing is erased from any.",
+		Example: "  firn erase orders --keys customers.txt --dry-run\n" +
+			"  firn erase orders payments --field customer.id --field customer_id --values people.txt --wait",
+		Args: cli.Takes(cobra.MinimumNArgs(1)),
 	}
 	f, set := &flags{server: cli.AddHTTPFlag(cmd)}, cmd.Flags()
 	set.Func("keys", "`FILE` with one key on each line; - is standard input", once(&f.keys))
-	set.StringVar(&f.encoding, "key-encoding", "text", "`ENCODING` of the keys in the file: text, hex or base64")
+	cli.AddKeyEncodingFlag(cmd, &f.encoding)
+	set.Func("values", "`FILE` with one value of a --field or --header on each line; - is standard input", once(&f.values))
+	set.StringArrayVar(&f.fields, "field", nil, "`PATH` of a field that has the values, such as customer.id; repeatable")
+	set.StringArrayVar(&f.headers, "header", nil, "`NAME` of a header that has the values; repeatable")
+	set.StringVar(&f.valueEncoding, "value-encoding", "text", "`ENCODING` of the values of headers, as for keys")
+	set.StringVar(&f.undecodable, "undecodable", "", "`CHOICE` for records whose fields cannot be decoded: erase or keep")
 	set.Func("offsets", "`FILE` with one PARTITION:OFFSET on each line; - is standard input", once(&f.offsets))
 	set.BoolVar(&f.allRows, "all-rows", false,
 		"with --offsets, also remove the table's rows of an earlier topic or of lost records at those offsets")
 	set.BoolVar(&f.dryRun, "dry-run", false, "count the records and check the bucket's permissions, but erase nothing")
 	set.BoolVar(&f.wait, "wait", false, "wait until the erasure is done, and print its receipt")
 	set.StringVar(&f.salt, "resume", "", "continue the erasure that printed this `SALT`, if its key list is lost")
-	cli.CompleteFlag(cmd, "key-encoding", "text", "hex", "base64")
+	cli.CompleteFlag(cmd, "value-encoding", records.KeyEncodings()...)
+	cli.CompleteFlag(cmd, "undecodable", "erase", "keep")
 	cmd.AddCommand(statusCommand())
 	return cli.PrintEither(cmd, func([]string) bool { return f.dryRun }, f.order, f.estimate)
 }
@@ -70,27 +82,67 @@ func once(name *string) func(string) error {
 	}
 }
 
-// input validates the flags, and returns the name and format of the file given by --keys or --offsets.
-func (f *flags) input() (string, keylist.Format, error) {
-	switch format := keylist.Format(f.encoding); {
-	case (f.keys == "") == (f.offsets == ""):
-		return "", "", errors.New("use either --keys FILE or --offsets FILE")
-	case f.allRows && f.offsets == "":
-		return "", "", errors.New("--all-rows requires --offsets")
-	case f.dryRun && f.wait:
-		return "", "", errors.New("--dry-run starts nothing to wait for: omit --wait")
-	case !slices.Contains([]keylist.Format{keylist.Text, keylist.Hex, keylist.Base64}, format):
-		return "", "", fmt.Errorf("unknown --key-encoding %q: use text, hex or base64", f.encoding)
-	case f.keys != "":
-		return f.keys, format, nil
-	case format != keylist.Text:
-		return "", "", errors.New("--key-encoding requires --keys")
+// check returns the first contradiction among the flags.
+func (f *flags) check(topics int, resume bool) error {
+	files := slices.DeleteFunc([]string{f.keys, f.values, f.offsets}, func(name string) bool { return name == "" })
+	encodings := records.KeyEncodings()
+	choices := " must be one of " + strings.Join(encodings, ", ")
+	for _, rule := range []struct {
+		broken bool
+		text   string
+	}{
+		{len(files) != 1, "use either --keys FILE, --values FILE or --offsets FILE"},
+		{f.values != "" && f.terms() == nil, "--values requires --field PATH or --header NAME"},
+		{f.values == "" && f.terms() != nil, "--field and --header require --values FILE"},
+		{f.allRows && f.offsets == "", "--all-rows requires --offsets"},
+		{topics > 1 && f.offsets != "", "offsets belong to one topic: erase from each topic with its own file"},
+		{f.dryRun && f.wait, "--dry-run starts nothing to wait for: omit --wait"},
+		{f.dryRun && resume, "use either --resume or --dry-run"},
+		{!slices.Contains(encodings, f.encoding), "--key-encoding" + choices},
+		{f.encoding != "text" && f.keys == "", "--key-encoding requires --keys"},
+		{!slices.Contains(encodings, f.valueEncoding), "--value-encoding" + choices},
+		{f.valueEncoding != "text" && (f.headers == nil || f.fields != nil), "--value-encoding is only for --header"},
+		{!slices.Contains([]string{"", "erase", "keep"}, f.undecodable), "--undecodable must be erase or keep"},
+		{f.undecodable != "" && f.fields == nil, "--undecodable requires --field"},
+	} {
+		if rule.broken {
+			return errors.New(rule.text)
+		}
 	}
-	return f.offsets, keylist.Offsets, nil
+	for _, text := range f.terms() {
+		if _, err := term.Parse(text); err != nil {
+			return err
+		}
+	}
+	if strings.Contains(strings.Join(f.headers, ""), "=") { // the receipt would keep the value
+		return errors.New("--header takes only a name here: put the values into the file")
+	}
+	return nil
 }
 
-// readFile reads a file of keys or offsets, and validates it as the broker would.
-func readFile(in io.Reader, name string, format keylist.Format) ([]byte, error) {
+func (f *flags) terms() (terms []string) {
+	for _, path := range f.fields {
+		terms = append(terms, term.FieldPrefix+path)
+	}
+	for _, name := range f.headers {
+		terms = append(terms, term.HeaderPrefix+name)
+	}
+	return terms
+}
+
+// input returns the name and format of the file.
+func (f *flags) input() (string, keylist.Format) {
+	switch {
+	case f.keys != "":
+		return f.keys, keylist.Format(f.encoding)
+	case f.values != "":
+		return f.values, keylist.Format(f.valueEncoding)
+	}
+	return f.offsets, keylist.Offsets
+}
+
+// readFile reads a file of keys, offsets or the values of terms, and validates it as the broker would.
+func readFile(in io.Reader, name string, format keylist.Format, terms []string) (_ []byte, err error) {
 	if name == "-" {
 		name = "standard input"
 	} else {
@@ -102,7 +154,11 @@ func readFile(in io.Reader, name string, format keylist.Format) ([]byte, error) 
 		in = file
 	}
 	var content bytes.Buffer
-	_, _, err := keylist.Read(io.TeeReader(io.LimitReader(in, maxFileBytes+1), &content), format, nil)
+	if in = io.TeeReader(io.LimitReader(in, maxFileBytes+1), &content); terms == nil {
+		_, _, err = keylist.Read(in, format, nil)
+	} else {
+		_, _, err = keylist.ReadValues(in, format, terms, "")
+	}
 	if content.Len() > maxFileBytes {
 		err = fmt.Errorf("it is larger than %s: split it", human.Bytes(maxFileBytes))
 	}
@@ -112,49 +168,64 @@ func readFile(in io.Reader, name string, format keylist.Format) ([]byte, error) 
 	return content.Bytes(), nil
 }
 
-func (f *flags) send(cmd *cobra.Command, path, topic string, response any) error {
-	name, format, err := f.input()
+// send uploads the file. The response goes into one if there is one topic, and otherwise into several.
+func (f *flags) send(cmd *cobra.Command, path string, topics []string, one, several any) error {
 	resume := cmd.Flags().Changed("resume") // --resume with an empty value must not start a new erasure
-	if resume && f.dryRun {
-		err = errors.New("use either --resume or --dry-run")
-	}
-	if err != nil {
+	if err := f.check(len(topics), resume); err != nil {
 		return cli.UsageError(cmd, err)
 	}
-	file, err := readFile(cmd.InOrStdin(), name, format)
+	name, format := f.input()
+	file, err := readFile(cmd.InOrStdin(), name, format, f.terms())
 	if err != nil {
 		return err
 	}
-	path += "/" + url.PathEscape(topic) + "?format=" + string(format)
+	query := url.Values{"format": {string(format)}, "field": f.fields, "header": f.headers}
+	if f.undecodable != "" {
+		query.Set("undecodable", f.undecodable)
+	}
 	if f.allRows {
-		path += "&all_rows=true"
+		query.Set("all_rows", "true")
 	}
 	if resume {
-		path, file = path+"&resume=true", append([]byte(f.salt+"\n"), file...)
+		query.Set("resume", "true")
+		file = append([]byte(f.salt+"\n"), file...)
 	}
-	return f.server.Upload(cmd.Context(), path, file, response)
+	if len(topics) == 1 {
+		return f.server.Upload(cmd.Context(), path+"/"+url.PathEscape(topics[0])+"?"+query.Encode(), file, one)
+	}
+	query["topic"] = topics
+	return f.server.Upload(cmd.Context(), path+"?"+query.Encode(), file, several)
 }
 
 func (f *flags) estimate(cmd *cobra.Command, topics []string) (*estimate, error) {
 	found := new(estimate)
-	switch err := f.send(cmd, view.PathErasureDryRun, topics[0], found); {
-	case err != nil:
+	var all view.ErasureEstimates
+	if err := f.send(cmd, view.PathErasureDryRun, topics, found, &all); err != nil {
 		return nil, err
+	}
+	if len(topics) > 1 {
+		found = sumOf(all)
+	}
+	switch {
+	case len(found.Obstacles) > 0:
+		return found, fmt.Errorf("the erasure could not be done: %s", found.Obstacles[0])
 	case found.Records == 0:
 		return found, errNoMatch
-	case len(found.Obstacles) > 0:
-		return found, fmt.Errorf("the erasure could not finish: %s", found.Obstacles[0])
 	}
 	return found, nil
 }
 
-func (f *flags) order(cmd *cobra.Command, topics []string) (*erasure, error) {
-	ordered := new(erasure)
-	if err := f.send(cmd, view.PathErase, topics[0], ordered); err != nil {
+func (f *flags) order(cmd *cobra.Command, topics []string) (_ *order, err error) {
+	ordered := new(order)
+	var several view.ErasureOrder
+	if err := f.send(cmd, view.PathErase, topics, ordered, &several); err != nil {
 		return nil, err
 	}
-	if !f.wait {
-		return ordered, nil
+	if ordered.Erasures = several.Erasures; f.wait {
+		err = await(cmd, f.server, ordered.each()...)
 	}
-	return await(cmd, f.server, ordered)
+	if len(several.Failures) > 0 {
+		err = fmt.Errorf("repeat the command for the topics that have failed: %s", strings.Join(several.Failures, "; "))
+	}
+	return ordered, err
 }

@@ -43,27 +43,34 @@ func statusCommand() *cobra.Command {
 		if !*wait {
 			return found, nil
 		}
-		return await(cmd, server, found)
+		return found, await(cmd, server, found)
 	}
 	return cli.PrintEither(cmd, func(ids []string) bool { return len(ids) > 0 }, all, one)
 }
 
-// await polls an erasure until it is done. It returns the last known state even after an error, so that the erasure's
-// salt, which is reported only once, is still printed.
-func await(cmd *cobra.Command, server *cli.HTTPFlag, last *erasure) (*erasure, error) {
-	responded := time.Now()
-	_, err := cli.Follow(cmd.Context(), last, func() (*erasure, error) {
-		next := &erasure{Salt: last.Salt, Notes: last.Notes}
-		err := server.Get(cmd.Context(), view.PathErasures+"/"+last.ID, next)
-		if err == nil {
-			last, responded = next, time.Now()
-		} else if time.Since(responded) > outageTimeout || errors.As(err, new(httpapi.DeniedError)) {
-			return last, fmt.Errorf("the erasure continues, but its status is unavailable: %w", err)
+// await updates erasures until they are done. After an error they have their last known state, so that their salt,
+// which is reported only once, is still printed.
+func await(cmd *cobra.Command, server *cli.HTTPFlag, all ...*erasure) error {
+	var removed int64
+	for _, last := range all {
+		responded := time.Now()
+		_, err := cli.Follow(cmd.Context(), last, func() (*erasure, error) {
+			next := erasure{Salt: last.Salt, Notes: last.Notes}
+			err := server.Get(cmd.Context(), view.PathErasures+"/"+last.ID, &next)
+			if err == nil {
+				*last, responded = next, time.Now()
+			} else if time.Since(responded) > outageTimeout || errors.As(err, new(httpapi.DeniedError)) {
+				return last, fmt.Errorf("the erasure continues, but its status is unavailable: %w", err)
+			}
+			return last, nil
+		}, cmd.ErrOrStderr())
+		if err != nil {
+			return err
 		}
-		return last, nil
-	}, cmd.ErrOrStderr())
-	if last.Receipt != nil && last.Records+last.Receipt.TableRows == 0 {
-		err = errNoMatch
+		removed += last.Records + last.Receipt.TableRows
 	}
-	return last, err
+	if removed == 0 {
+		return errNoMatch
+	}
+	return nil
 }

@@ -9,17 +9,25 @@ import (
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/cmd/firn/cli"
 	"github.com/firnlog/firn/internal/human"
+	"github.com/firnlog/firn/internal/term"
 )
 
 type (
 	erasure  view.Erasure
 	erasures view.Erasures
-	estimate view.ErasureEstimate
+)
+
+const (
+	saltAdvice     = "(shown only once: it links your file to the receipt)"
+	unreachedTitle = "firn cannot erase copies in"
 )
 
 func timeText(ms int64) string { return time.UnixMilli(ms).UTC().Format(time.RFC3339) }
 
-func entriesText(count int64, byOffset bool) string {
+func entriesText(count int64, byOffset bool, terms []string) string {
+	if terms != nil {
+		return human.Count(int(count), "value") + " of " + cli.Printable(term.Describe(terms))
+	}
 	if byOffset {
 		return human.Count(int(count), "offset")
 	}
@@ -57,10 +65,10 @@ func (e *erasure) WriteText(w io.Writer) error {
 	line("Erasure", "%s", e.ID)
 	line("Topic", "%s", e.Topic)
 	line("State", "%s", e.stateText())
-	line("Ordered", "%s by %s, for %s", timeText(e.OrderedAt), e.Principal, entriesText(e.Entries, e.ByOffset))
+	line("Ordered", "%s by %s, for %s", timeText(e.OrderedAt), e.Principal, entriesText(e.Entries, e.ByOffset, e.Terms))
 	line("Removed", "%s from %s", human.Count(int(e.Records), "record"), human.Count(int(e.Objects), "object"))
 	if e.Salt != "" {
-		line("Salt", "%s (shown only once: it links your file to the receipt)", e.Salt)
+		line("Salt", "%s %s", e.Salt, saltAdvice)
 	}
 	if r := e.Receipt; r != nil {
 		if r.Table != "" {
@@ -72,7 +80,7 @@ func (e *erasure) WriteText(w io.Writer) error {
 		line("Finished", "%s", timeText(r.FinishedAt))
 		line("Digest", "%s", r.InputDigest)
 		line("Receipt", "%s in the bucket", r.Object)
-		writeList(w, "firn cannot erase copies in", r.Unreached)
+		writeList(w, unreachedTitle, r.Unreached)
 	}
 	if writeList(w, "Notes", e.Notes); e.Busy() {
 		fmt.Fprintf(w, "\nFollow it with `firn erase status %s --wait`.\n", e.ID)
@@ -92,14 +100,4 @@ func (l *erasures) WriteText(w io.Writer) error {
 		rows = append(rows, []string{e.ID, e.Topic, timeText(e.OrderedAt), cli.Decimal(e.Records), state})
 	}
 	return cli.Table(w, []string{"ID", "TOPIC", "ORDERED", "RECORDS", "STATE"}, rows)
-}
-
-// WriteText prints what the erasure would remove, with any notes and obstacles.
-func (e *estimate) WriteText(w io.Writer) error {
-	fmt.Fprintf(w, "Would erase %s from topic %s, and rewrite %s (%s). Nothing was changed.\n",
-		human.Count(int(e.Records), "record"), e.Topic, human.Count(int(e.Objects), "object"), human.Bytes(e.Bytes))
-	fmt.Fprintf(w, "Without a record: %d of %s.\n", e.Unmatched, entriesText(e.Entries, e.ByOffset))
-	writeList(w, "Notes", e.Notes)
-	writeList(w, "Obstacles", e.Obstacles)
-	return nil
 }

@@ -60,6 +60,9 @@ func (l *List) WithoutFingerprint() (partition int32, offset int64, found bool) 
 	return 0, 0, false
 }
 
+// LastPartition returns the highest partition in a list of offsets.
+func (l *List) LastPartition() int32 { return int32(l.entries[len(l.entries)-1].high) }
+
 // Span returns the smallest range [from, to) that contains the listed offsets of a partition.
 func (l *List) Span(partition int32) (from, to int64) {
 	first, _ := slices.BinarySearchFunc(l.entries, entry{high: uint64(partition)}, compare)

@@ -24,9 +24,10 @@ func compare(a, b entry) int {
 	return cmp.Compare(a.low, b.low)
 }
 
-// List is an immutable set of keys or offsets.
+// List is an immutable set of keys, offsets or values.
 type List struct {
 	byOffset bool
+	content  *content // nil for keys and offsets
 	salt     [saltBytes]byte
 	entries  []entry // sorted and distinct
 	aliases  []entry // hashes of the keys as an exported table stores them, or fingerprints; sorted and distinct
@@ -59,15 +60,20 @@ func (l *List) hash(key []byte) entry {
 	return entry{binary.BigEndian.Uint64(sum[:]), binary.BigEndian.Uint64(sum[8:])}
 }
 
-// Find returns the index, below Len, of the entry that matches a record. A null key never matches a list of keys.
+// Find returns the index, below Len, of the entry that matches a record. A null key never matches a list of keys. A
+// list of values needs a Matcher instead.
 func (l *List) Find(partition int32, offset int64, key []byte) (int, bool) {
 	wanted := entry{uint64(partition), uint64(offset)}
 	if !l.byOffset {
-		if key == nil {
+		if key == nil || l.content != nil {
 			return 0, false
 		}
 		wanted = l.hash(key)
 	}
+	return l.search(wanted)
+}
+
+func (l *List) search(wanted entry) (int, bool) {
 	prefix := wanted.high >> l.shift
 	at, found := slices.BinarySearchFunc(l.entries[l.starts[prefix]:l.starts[prefix+1]], wanted, compare)
 	return int(l.starts[prefix]) + at, found

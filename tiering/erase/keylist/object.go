@@ -3,22 +3,26 @@ package keylist
 import (
 	"context"
 	"encoding/binary"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"hash/crc32"
 
 	"github.com/firnlog/firn/internal/buildinfo"
+	"github.com/firnlog/firn/internal/schema"
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
 // An encoded list is the magic, version 1, a byte that is 1 for offsets, the salt, the number of entries in 4 bytes,
-// the entries, the aliases and a CRC-32C of all that. Numbers are big endian.
+// the entries, the aliases and a CRC-32C of all that. Numbers are big endian. In a list of values, that byte is 2, and
+// the aliases are followed by the JSON of its content and the size of that JSON in 4 bytes.
 const (
 	magic       = "FIRNKEYS\x01"
 	headerBytes = len(magic) + 1 + saltBytes + 4
 	entryBytes  = 16
-	// MaxBytes is the size of the longest encoded list.
-	MaxBytes = headerBytes + 2*MaxEntries*entryBytes + crc32.Size
+	ofValues    = 2
+	// MaxBytes is the size of the longest encoded list. JSON may double the size of a schema's text.
+	MaxBytes = headerBytes + 2*MaxEntries*entryBytes + 2*schema.MaxFixedBytes + crc32.Size
 )
 
 func encodedBytes(entries int) int { return headerBytes + entries*entryBytes + crc32.Size }
@@ -37,16 +41,25 @@ func (l *List) Encode() []byte {
 			data = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(data, e.high), e.low)
 		}
 	}
+	if l.content != nil {
+		text, _ := json.Marshal(l.content) // it cannot fail
+		data[len(magic)] = ofValues
+		data = binary.BigEndian.AppendUint32(append(data, text...), uint32(len(text)))
+	}
 	return binary.BigEndian.AppendUint32(data, checksum(data))
 }
 
 // Decode verifies and decodes the output of Encode.
 func Decode(data []byte) (*List, error) {
-	count, end := (len(data)-encodedBytes(0))/entryBytes, len(data)-crc32.Size
+	end, trailer := len(data)-crc32.Size, 0
+	if len(data) > encodedBytes(0) && data[len(magic)] == ofValues {
+		trailer = 4 + int(min(binary.BigEndian.Uint32(data[end-4:]), uint32(MaxBytes)))
+	}
+	count := (len(data) - trailer - encodedBytes(0)) / entryBytes
 	switch {
-	case count < 1 || len(data) > MaxBytes || len(data) != encodedBytes(count):
+	case count < 1 || len(data) > MaxBytes || len(data)-trailer != encodedBytes(count):
 		return nil, fmt.Errorf("a key list cannot have %d bytes", len(data))
-	case string(data[:len(magic)]) != magic || data[len(magic)] > 1:
+	case string(data[:len(magic)]) != magic || data[len(magic)] > ofValues:
 		return nil, fmt.Errorf("the format of the key list is not supported by release %s", buildinfo.Release)
 	case checksum(data[:end]) != binary.BigEndian.Uint32(data[end:]):
 		return nil, errors.New("the key list is corrupt: its checksum does not match")
@@ -65,6 +78,12 @@ func Decode(data []byte) (*List, error) {
 	l := &List{
 		byOffset: data[len(magic)] == 1, salt: [saltBytes]byte(data[len(magic)+1:]), entries: all[:listed],
 		aliases: all[listed:],
+	}
+	if trailer > 0 {
+		var err error
+		if l.content, err = decodeContent(data[end-trailer : end-4]); err != nil {
+			return nil, fmt.Errorf("the key list is corrupt: %w", err)
+		}
 	}
 	l.index()
 	return l, nil

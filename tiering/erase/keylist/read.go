@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"bytes"
 	"crypto/sha256"
-	"encoding/base64"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -16,13 +15,14 @@ import (
 	"unicode/utf8"
 
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/records"
 	"github.com/firnlog/firn/internal/textfile"
 )
 
-// Format specifies how the lines of an input file are interpreted.
+// Format specifies how the lines of an input file are interpreted. It is Offsets or a records.KeyEncoding.
 type Format string
 
-// The supported input formats.
+// The usual input formats.
 const (
 	Text    Format = "text" // a key in UTF-8; surrounding spaces are part of the key
 	Hex     Format = "hex"
@@ -77,8 +77,10 @@ func (b *aliasBatch) flush(l *List) error {
 // Read reads one key or offset from each line that is not empty. It accepts byte order marks, UTF-16 and CRLF.
 // alias may be nil.
 func Read(in io.Reader, format Format, alias Alias) (*List, Proof, error) {
-	return Reread(in, format, alias, kafka.NewUUID().Hex()+saltSuffix(format))
+	return Reread(in, format, alias, newSalt(format))
 }
+
+func newSalt(format Format) string { return kafka.NewUUID().Hex() + saltSuffix(format) }
 
 // saltSuffix returns the suffix that adds the format to the salt, and so to the digest. The same file yields different
 // keys when it is read in a different format.
@@ -92,13 +94,17 @@ func saltSuffix(format Format) string {
 // Reread is like Read, but uses the salt of an earlier Proof. It reproduces that Proof's digest only for the same file
 // and format.
 func Reread(in io.Reader, format Format, alias Alias, salt string) (*List, Proof, error) {
-	if !slices.Contains([]Format{Text, Hex, Base64, Offsets}, format) {
-		return nil, Proof{}, fmt.Errorf("unknown key encoding %q: use text, hex or base64", format)
+	return read(&List{byOffset: format == Offsets}, in, format, alias, salt)
+}
+
+func read(l *List, in io.Reader, format Format, alias Alias, salt string) (*List, Proof, error) {
+	if err := records.KeyEncoding(format).Check(); err != nil && format != Offsets {
+		return nil, Proof{}, err
 	}
 	if digits := 2 * saltBytes; len(salt) < digits || salt[digits:] != saltSuffix(format) {
 		return nil, Proof{}, errors.New("the salt is incomplete or for another format: use the salt and flags of the order")
 	}
-	l := &List{byOffset: format == Offsets, salt: kafka.NewUUID()}
+	l.salt = kafka.NewUUID()
 	digest := sha256.New()
 	digest.Write([]byte(salt))
 	lines := bufio.NewScanner(textfile.NewReader(io.TeeReader(in, digest)))
@@ -120,11 +126,15 @@ func Reread(in io.Reader, format Format, alias Alias, salt string) (*List, Proof
 	if err := batch.flush(l); err != nil {
 		return nil, Proof{}, err
 	}
+	l.sort()
+	return l, Proof{Salt: salt, Digest: hex.EncodeToString(digest.Sum(nil))}, nil
+}
+
+func (l *List) sort() {
 	slices.SortFunc(l.entries, compare)
 	slices.SortFunc(l.aliases, compare)
 	l.entries, l.aliases = slices.Compact(l.entries), slices.Compact(l.aliases)
 	l.index()
-	return l, Proof{Salt: salt, Digest: hex.EncodeToString(digest.Sum(nil))}, nil
 }
 
 func (l *List) add(line []byte, format Format, batch *aliasBatch) error {
@@ -160,14 +170,13 @@ func (l *List) Notes() []string {
 	if l.padded == 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf("Lines that start or end with a space, quote, separator or invisible character: %d. "+
-		"That character is part of the key, so records without it are not erased.", l.padded)}
+	return []string{l.reword(fmt.Sprintf("Lines that start or end with a space, quote, separator or invisible "+
+		"character: %d. That character is part of the key, so records without it are not erased.", l.padded))}
 }
 
 // parse converts a line to an entry. It hides the decoders' errors, because they would quote the key.
 func (l *List) parse(line []byte, format Format, batch *aliasBatch) (_ entry, err error) {
-	switch format {
-	case Offsets:
+	if format == Offsets {
 		left, right, _ := strings.Cut(string(line), ":")
 		partition, leftErr := strconv.ParseUint(strings.TrimSpace(left), 10, 31)
 		offset, rightErr := strconv.ParseUint(strings.TrimSpace(right), 10, 63)
@@ -175,17 +184,15 @@ func (l *List) parse(line []byte, format Format, batch *aliasBatch) (_ entry, er
 			return entry{}, errors.New("expected partition:offset, such as 0:1234")
 		}
 		return entry{partition, offset}, nil
-	case Hex:
-		line, err = hex.AppendDecode(nil, line)
-	case Base64:
-		encoding := base64.RawStdEncoding
-		if bytes.ContainsAny(line, "-_") {
-			encoding = base64.RawURLEncoding
-		}
-		line, err = encoding.AppendDecode(nil, bytes.TrimRight(line, "="))
+	}
+	if format != Text {
+		line, err = records.KeyEncoding(format).Parse(line)
 	}
 	if err != nil || len(line) == 0 {
 		return entry{}, fmt.Errorf("the key is not valid %s: check --key-encoding", format)
+	}
+	if l.content != nil {
+		return l.addValue(line), nil
 	}
 	return l.hash(line), batch.add(l, line)
 }

@@ -60,7 +60,7 @@ function Details({ erasure }: { erasure: view.Erasure }) {
         facts={{
           ID: <code>{erasure.id}</code>,
           "Ordered by": erasure.principal,
-          Input: counted(erasure.entries, erasure.by_offset ? "offset" : "key"),
+          Input: counted(erasure.entries, erasure.by_offset ? "offset" : erasure.terms ? "value" : "key"),
           Removed: `${counted(erasure.records, "record")} from ${counted(erasure.objects, "object")}`,
           ...(receipt && {
             Table: receipt.table ? `${counted(receipt.table_rows, "row")} removed from ${receipt.table}` : undefined,

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"time"
 
 	"github.com/firnlog/firn/cluster/tables"
@@ -42,8 +43,10 @@ func (r *run) erase(ctx context.Context, request export.Request, order *tables.E
 	if _ = closeBucket(); err != nil { // nothing was written, so a close error does not matter
 		return err
 	}
+	var unreached []string
 	rows, err := r.export.Erase(ctx, request, export.Erasure{
 		ID: order.ID, Ends: order.Ends, Epochs: order.Epochs, OrderedMs: order.OrderedAt,
+		Values: valuesOf(list, func(rows string) { unreached = append(unreached, "table "+r.job.Table.Table+": "+rows) }),
 		Selects: func(partition int32, offset int64, key []byte) bool {
 			_, found := list.Find(partition, offset, key)
 			return found || r.job.Table.DecodesKeys() && list.HasAlias(key)
@@ -60,10 +63,25 @@ func (r *run) erase(ctx context.Context, request export.Request, order *tables.E
 		return errors.New("the table was not found, so the erasure waits until the export has found or created it")
 	}
 	if err == nil {
-		erased := tables.Erased{Job: r.job.ID, UUID: r.destination.Loaded().UUID, Rows: rows}
+		erased := tables.Erased{Job: r.job.ID, UUID: r.destination.Loaded().UUID, Rows: rows, Unreached: unreached}
 		_, err = tables.ErasedCall.Call(ctx, r.node, erased)
 	}
 	return err
+}
+
+// valuesOf returns nil for a list of keys or offsets.
+func valuesOf(list *keylist.List, unreached func(rows string)) *export.Values {
+	if list.Terms() == nil {
+		return nil
+	}
+	newMatcher := func() export.Matcher {
+		matcher := list.Matcher()
+		return func(value []byte, headers iter.Seq2[[]byte, []byte]) (erase, unknown bool, _ error) {
+			m, err := matcher.Match(value, headers)
+			return err == nil && m.Erase, err == nil && !m.Erase && m.Undecodable != nil, err
+		}
+	}
+	return &export.Values{Fields: list.Spellings(), Has: list.HasValue, NewMatcher: newMatcher, Unreached: unreached}
 }
 
 func (w *worker) decodeKeys(ctx context.Context, request tables.Keys) (tables.DecodedKeys, error) {

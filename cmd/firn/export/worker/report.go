@@ -33,6 +33,7 @@ func (t *table) report(ctx context.Context, result export.Result, failure error)
 	}
 	if t.destination != nil && t.destination.Loaded() != nil && !errors.Is(failure, errForeign) {
 		report.Location, report.Start = t.destination.Loaded().Location, export.StartOf(t.destination.Loaded())
+		report.Excluded = export.ExclusionsOf(t.destination.Loaded())
 		report.Next = export.NextOf(t.destination.Loaded(), t.job.Table.TopicID)
 		report.Misfits = &tables.Misfits{Count: export.CountMisfits(export.ReportedMisfits(t.destination.Loaded()))}
 		for _, line := range export.Advise(t.destination.Loaded()) {

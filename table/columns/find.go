@@ -1,0 +1,181 @@
+package columns
+
+import (
+	"encoding/base64"
+	"encoding/binary"
+	"math"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/firnlog/firn/internal/schema/logical"
+	"github.com/firnlog/firn/internal/term"
+)
+
+// Finder gives the canonical values (see package term) that a row has for one field of its record: in the field's
+// columns under any of their names, within JSON text, and in the column "other". It is not safe for concurrent use.
+type Finder struct {
+	// Leaves are the leaf columns that Any needs.
+	Leaves []int
+
+	probes []probe
+	text   []byte
+}
+
+// probe is a leaf column with values of the field.
+type probe struct {
+	Place
+	keys   []mapStep
+	within *term.Reader // reads the field from a JSON column that is wrapped as in wrapperLead; nil for other columns
+}
+
+// mapStep selects an entry of a map.
+type mapStep struct {
+	leaf       int // of the keys
+	repetition uint8
+	key        string
+}
+
+// wrapperLead makes any JSON value a field, which is what a term.Reader reads.
+const wrapperName, wrapperLead = "v", `{"v":`
+
+// NewFinder returns a Finder for rows of a Typed schema.
+func NewFinder(schema Schema, path []string) *Finder {
+	b := finderBuilder{Finder: &Finder{}, places: map[*Column]Place{}, others: [][]string{path}}
+	for _, place := range schema.Places() {
+		b.places[place.Column] = place
+	}
+	b.members(schema, path, nil, probe{}, 0)
+	if other := schema.Of(Other); other != nil {
+		b.add(probe{Place: b.places[other]}, b.others...)
+	}
+	return b.Finder
+}
+
+type finderBuilder struct {
+	*Finder
+	places map[*Column]Place
+	others [][]string // the paths that the field may have in the column "other", which uses Column.Field
+}
+
+func (b *finderBuilder) members(s Schema, path, fields []string, p probe, repetition uint8) {
+	for i := range s {
+		if c := &s[i]; c.Holds == "" && slices.Contains(c.names(), path[0]) {
+			own := append(slices.Clip(fields), c.Field)
+			b.others = append(b.others, slices.Concat(own, path[1:]))
+			b.column(c, path[1:], own, p, repetition)
+		}
+	}
+}
+
+func (b *finderBuilder) column(c *Column, path, fields []string, p probe, repetition uint8) {
+	switch p.Place = b.places[c]; {
+	case c.Type == List:
+		b.column(&c.Children[0], path, fields, p, repetition+1)
+	case c.Type == JSON:
+		b.add(p, path)
+	case len(path) == 0 && len(c.Children) == 0:
+		b.add(p)
+	case len(path) > 0 && c.Type == Struct:
+		b.members(c.Children, path, fields, p, repetition)
+	case len(path) > 0 && c.Type == Map:
+		p.keys = append(slices.Clip(p.keys), mapStep{p.First, repetition + 1, path[0]})
+		b.column(&c.Children[1], path[1:], append(slices.Clip(fields), path[0]), p, repetition+1)
+	}
+}
+
+// add adds a probe. paths lead from the value of a JSON column to the field.
+func (b *finderBuilder) add(p probe, paths ...[]string) {
+	var terms []term.Term
+	for _, path := range paths {
+		wrapped := append([]string{wrapperName}, path...)
+		if !slices.ContainsFunc(terms, func(t term.Term) bool { return slices.Equal(t.Path, wrapped) }) {
+			terms = append(terms, term.Term{Path: wrapped})
+		}
+	}
+	if len(terms) > 0 {
+		p.within = term.NewReader(terms, nil)
+	}
+	b.probes, b.Leaves = append(b.probes, p), append(b.Leaves, p.First)
+	for _, step := range p.keys {
+		b.Leaves = append(b.Leaves, step.leaf)
+	}
+}
+
+// Any reports whether test accepts a value of the field. rows must have the cells of one row in f.Leaves.
+func (f *Finder) Any(rows *Rows, test func(canonical []byte) bool) bool {
+	for i := range f.probes {
+		p := &f.probes[i]
+		entries := make([]int, len(p.keys)) // for each map, the number of its key cells so far
+		for _, cell := range rows.Leaves[p.First].Cells {
+			wanted := cell.Definition == p.Definition
+			for j, step := range p.keys {
+				if cell.Repetition <= step.repetition {
+					entries[j]++
+				}
+				keys := rows.Leaves[step.leaf].Cells
+				wanted = wanted && entries[j] <= len(keys) && string(rows.Bytes(keys[entries[j]-1])) == step.key
+			}
+			if wanted && f.anyIn(p, rows, cell, test) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+func (f *Finder) anyIn(p *probe, rows *Rows, cell Cell, test func([]byte) bool) bool {
+	if p.within != nil {
+		f.text = append(append(append(f.text[:0], wrapperLead...), rows.Bytes(cell)...), '}')
+		result, _ := p.within.Read(nil, f.text, nil) // only decoding with a schema can fail
+		return slices.ContainsFunc(result.Values, func(v term.Value) bool { return test(v.Bytes) })
+	}
+	return slices.ContainsFunc(p.valuesOf(rows, cell), func(value any) (ok bool) {
+		f.text, ok = term.AppendTyped(f.text[:0], value)
+		return ok && test(f.text)
+	})
+}
+
+// valuesOf returns the values that a record may have had for a cell. A time may have been written as a number.
+func (c *Column) valuesOf(rows *Rows, cell Cell) []any {
+	switch number := int64(cell.Bits); c.Type {
+	case String:
+		return []any{string(rows.Bytes(cell))}
+	case Binary:
+		return []any{base64.StdEncoding.EncodeToString(rows.Bytes(cell))}
+	case UUID:
+		var id [16]byte
+		copy(id[:], rows.Bytes(cell))
+		return []any{id}
+	case Boolean:
+		return []any{number != 0}
+	case Int:
+		return []any{int32(number)}
+	case Float:
+		return []any{math.Float32frombits(uint32(cell.Bits))}
+	case Double:
+		return []any{math.Float64frombits(cell.Bits)}
+	case Decimal:
+		if c.hasBytes() {
+			return []any{string(logical.AppendDecimal(nil, rows.Bytes(cell), c.Scale))}
+		}
+		return []any{string(logical.AppendDecimal(nil, binary.BigEndian.AppendUint64(nil, cell.Bits), c.Scale))}
+	case Date:
+		return []any{int32(number), time.Unix(int64(int32(number))*int64(Day/time.Second), 0)}
+	case TimeOfDay:
+		text, _ := strconv.Unquote(string(AppendTime(nil, TimeOfDay, number, time.Microsecond)))
+		return append(countsOf(number), text)
+	case Timestamp, LocalTimestamp:
+		return append(countsOf(number), time.UnixMicro(number))
+	default:
+		return []any{number}
+	}
+}
+
+// countsOf returns a time in microseconds, and in milliseconds if that is exact.
+func countsOf(micros int64) []any {
+	if micros%microsPerMilli == 0 {
+		return []any{micros, micros / microsPerMilli}
+	}
+	return []any{micros}
+}

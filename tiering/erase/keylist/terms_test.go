@@ -1,0 +1,110 @@
+package keylist
+
+import (
+	"bytes"
+	"context"
+	"encoding/hex"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/firnlog/firn/internal/golden"
+	"github.com/firnlog/firn/internal/schema"
+)
+
+// renaming is a registry in whose second schema the field id is called who.
+type renaming struct{}
+
+func (r renaming) Schema(ctx context.Context, id schema.ID) (schema.Stored, error) {
+	return r.Version(ctx, "t-value", int(id.Number))
+}
+
+func (renaming) Subjects(context.Context, schema.ID) ([]string, error) {
+	return []string{"t-value"}, nil
+}
+func (renaming) Versions(context.Context, string) ([]int, error) { return []int{1, 2}, nil }
+
+func (renaming) Version(_ context.Context, _ string, version int) (schema.Stored, error) {
+	field, found := map[int]string{1: `"name":"id"`, 2: `"name":"who","aliases":["id"]`}[version]
+	if !found {
+		return schema.Stored{}, schema.ErrNotFound
+	}
+	text := `{"type":"record","name":"r","fields":[{` + field + `,"type":"long"}]}`
+	return schema.Stored{ID: int32(version), Text: text}, nil
+}
+
+func expectMatches(t *testing.T, list *List) {
+	t.Helper()
+	m := list.Matcher()
+	for _, c := range []struct {
+		value, header string
+		erase         bool
+	}{
+		{`{"who":42}`, "", true},
+		{`{"who":["x","42"]}`, "", true},
+		{`{"who":7,"id":42}`, "", false},
+		{"\x00\x00\x00\x00\x01\x54", "", true},
+		{"\x00\x00\x00\x00\x01\x56", "", false},
+		{"\x00\x00\x00\x00\x02\x54", "", true},
+		{"\x00\x00\x00\x00\x03\x54", "", true}, // cannot be decoded
+		{"text", "", true},
+		{"", "", false},
+		{"{}", "42.0", true},
+		{"{}", "42", false}, // a header is compared as bytes
+		{"{}", "private", true},
+	} {
+		found, err := m.Match([]byte(c.value), func(yield func(name, value []byte) bool) { yield([]byte("h"), []byte(c.header)) })
+		if err != nil || found.Erase != c.erase {
+			t.Errorf("%q with the header %q: %+v, %v", c.value, c.header, found, err)
+		}
+	}
+}
+
+func TestAListOfValuesKeepsItsSchemasAndFormat(t *testing.T) {
+	const path = "testdata/values-v1.golden"
+	list := &List{salt: [saltBytes]byte{1}}
+	list.content, _ = parseTerms([]string{"value:who", "header:h", "value:who"})
+	list.entries = []entry{list.addValue([]byte("42.0")), list.addValue([]byte("private"))}
+	list.sort()
+	list = list.WithSchemas(t.Context(), renaming{}, "t", true)
+	expectMatches(t, list)
+	if bytes.Contains(list.Encode(), []byte("private")) {
+		t.Error("the list has a value")
+	}
+	golden.Check(t, path, hex.EncodeToString(list.Encode())+"\n")
+
+	text, _ := os.ReadFile(path)
+	data, _ := hex.DecodeString(strings.TrimSpace(string(text)))
+	stored, err := Decode(data)
+	if err != nil {
+		t.Fatal(err)
+	}
+	expectMatches(t, stored)
+	if found, err := stored.Matcher().Match([]byte("\x00\x00\x00\x00\x04\x54"), nil); err != nil || found.Erase {
+		t.Errorf("a record with a schema that the order has not seen: %+v, %v", found, err)
+	}
+	for end := range data {
+		if _, err := Decode(data[:end]); err == nil {
+			t.Fatalf("%d of %d bytes are accepted", end, len(data))
+		}
+	}
+}
+
+func TestAListOfValuesRejectsBadInput(t *testing.T) {
+	for _, c := range []struct {
+		format            Format
+		file, terms, want string
+	}{
+		{Text, "", "value:a", "put one value on each line"},
+		{Hex, "x", "header:a", "--value-encoding"},
+		{Hex, "00", "value:a", "must be text"},
+		{Offsets, "0:0", "header:a", "cannot be offsets"},
+		{Text, "1", "key", "a field or a header"},
+		{Text, "1", "value:a[0]", "all items"},
+	} {
+		_, _, err := ReadValues(strings.NewReader(c.file), c.format, []string{c.terms}, "")
+		if err == nil || !strings.Contains(err.Error(), c.want) {
+			t.Errorf("%+v: %v", c, err)
+		}
+	}
+}
