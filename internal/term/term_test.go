@@ -52,7 +52,7 @@ func show(result *term.Result, err error) string {
 		text = append(text, fmt.Sprintf("%d=%q", value.Term, value.Bytes))
 	}
 	if slices.Max(result.Traits) != 0 {
-		text = append(text, fmt.Sprint("traits ", result.Traits))
+		text = append(text, fmt.Sprintf("traits %d", result.Traits))
 	}
 	if result.Undecodable != nil {
 		text = append(text, "undecodable")
