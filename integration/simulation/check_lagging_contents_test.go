@@ -277,7 +277,7 @@ func (c *laggingCopy) expectErased(a *actor, l *copiedLog, read contents) {
 					continue
 				}
 				for _, r := range dataIn(read) {
-					e.expectSpared(a, "the restored node", l.number, r.Offset, kafka.LeaderEpoch(r.LeaderEpoch), r.Key)
+					e.expectSpared(a, "the restored node", l.number, r.Offset, kafka.LeaderEpoch(r.LeaderEpoch), r.Key, r.Value)
 				}
 			}
 		}
