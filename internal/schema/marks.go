@@ -9,7 +9,7 @@ type Mark byte
 // The marks of values.
 const (
 	MarkDuration Mark = 'd' // such as 1.5s
-	MarkDecimal  Mark = 'n' // the digits of a decimal without a fraction
+	MarkDecimal  Mark = 'n' // the digits of a decimal that has no fraction, or more digits than a double
 	MarkLatin1   Mark = 'l' // bytes, one character for each
 	MarkBase64   Mark = 'b' // bytes in base64
 )

@@ -32,11 +32,12 @@ func appendTypedFloat(dst []byte, number float64, bits int) []byte {
 
 // appendTypedDecimal appends a decimal that cannot be mistaken for an integer.
 func appendTypedDecimal(dst, unscaled []byte, scale int64) ([]byte, error) {
+	const exactBytes = 6 // a double holds any such integer
 	switch {
 	case len(unscaled) > maxDecimalBytes || scale > maxPrecision || scale < -maxPrecision:
 		return dst, errTooLarge
-	case scale == 0:
-		return appendMarked(dst, MarkDecimal, logical.AppendDecimal(nil, unscaled, 0)), nil
+	case scale == 0 || len(unscaled) > exactBytes:
+		return appendMarked(dst, MarkDecimal, logical.AppendDecimal(nil, unscaled, int(scale))), nil
 	}
 	return logical.AppendDecimal(dst, unscaled, int(scale)), nil
 }

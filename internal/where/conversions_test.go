@@ -46,3 +46,13 @@ func TestOneMatchInAListOfConstantsDoesNotDecideLaterRecords(t *testing.T) {
 	newEvolution(t).avro(`{"name":"data","type":"bytes"}`, `{"data":"2026-03-01"}`, `{"data":"x"}`, `{"data":"2026-03-01"}`).
 		expect(map[string]string{`data in ["2026-03-01", "y"]`: "02"})
 }
+
+func TestAWholeDecimalIsExactWhateverItsScale(t *testing.T) {
+	newEvolution(t).avro(`{"name":"id","type":{"type":"bytes","logicalType":"decimal","precision":38,"scale":9}}`,
+		`{"id":9007199254740992}`, `{"id":9007199254740993}`, `{"id":9007199254740994}`, `{"id":123456789}`,
+		`{"id":123456789.5}`).
+		expect(map[string]string{
+			`id > 9007199254740992`: "12", `id in [9007199254740994]`: "2", `id / 2 == 61728394.5`: "3", `id == 123456789.5`: "4",
+		}).
+		expectFields("id", `{"id":9007199254740992.000000000}`)
+}

@@ -109,3 +109,15 @@ func TestAnExpressionStopsWhenItsClientLeaves(t *testing.T) {
 		}
 	}
 }
+
+func TestNumbersThatAreSlowToParseCountAgainstTheLimit(t *testing.T) {
+	for number, slow := range map[string]bool{
+		"4.9e-324": true, "0." + strings.Repeat("0", 323) + "49": true, "-1.2345678901234567e-05": false, "100": false,
+	} {
+		e := compiled(t, `l.exists(n, n > 1000)`, Options{Limits: new(budget).limits()})
+		_, err := e.Match(&kgo.Record{Value: []byte(`{"l":[` + strings.Repeat(number+",", 10_000) + `0]}`)})
+		if errors.Is(err, ErrLimit) != slow {
+			t.Errorf("%.30s: %v after %d steps", number, err, e.steps)
+		}
+	}
+}

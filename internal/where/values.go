@@ -50,7 +50,7 @@ func (p *jsonParser) value() ref.Val {
 	case 'n':
 		return types.NullValue
 	default:
-		return parseNumber(leaf)
+		return p.number(leaf)
 	}
 }
 
@@ -102,6 +102,19 @@ func (p *jsonParser) object() ref.Val {
 	return &markedObject{plain, marked, p.of.unresolved}
 }
 
+// number pays for the long division that a double at the end of its range needs.
+func (p *jsonParser) number(raw []byte) ref.Val {
+	const smallestNormal = 0x1p-1022
+	value := parseNumber(raw)
+	n, isDouble := value.(types.Double)
+	if size := math.Abs(float64(n)); isDouble && (math.IsInf(size, 0) || size < smallestNormal && !isZero(raw)) {
+		p.spend(slowParseSteps, 0)
+	}
+	return value
+}
+
+func isZero(number []byte) bool { return len(bytes.Trim(number, "-0.")) == 0 }
+
 // parseNumber keeps integers exact if they fit into 64 bits.
 func parseNumber(raw []byte) ref.Val {
 	if !bytes.ContainsAny(raw, ".eE") {
@@ -131,10 +144,13 @@ func (p *jsonParser) markedValue(mark schema.Mark, content, quoted []byte) ref.V
 	switch mark {
 	case schema.MarkDecimal:
 		const exact = 1 << 53 // a larger number is probably an id, which a double would round
+		if whole, fraction, _ := bytes.Cut(content, []byte(".")); len(bytes.Trim(fraction, "0")) == 0 {
+			content = whole
+		}
 		if n, err := strconv.ParseInt(string(content), 10, 64); err == nil && -exact <= n && n <= exact {
 			return types.Double(n)
 		}
-		return parseNumber(content)
+		return p.number(content)
 	case schema.MarkDuration:
 		if duration, err := time.ParseDuration(string(content)); err == nil {
 			return types.Duration{Duration: duration}
