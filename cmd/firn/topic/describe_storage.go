@@ -46,10 +46,14 @@ func writeStorage(w io.Writer, s *topicStorage) {
 	if s == nil {
 		return
 	}
-	fmt.Fprintf(w, "size: %s on the leaders' disks", human.Bytes(s.LocalBytes))
+	local, lag := human.Bytes(s.LocalBytes), human.Bytes(s.UploadLagBytes)
+	if s.LocalBytes < 0 { // a partition has no leader
+		local, lag = "unknown", "unknown"
+	}
+	fmt.Fprintf(w, "size: %s on the leaders' disks", local)
 	if s.Objects > 0 || s.UploadLagBytes > 0 {
 		fmt.Fprintf(w, ", %s in %s, %s to upload", human.Bytes(s.RemoteBytes),
-			human.Count(int(s.Objects), "remote segment"), human.Bytes(s.UploadLagBytes))
+			human.Count(int(s.Objects), "remote segment"), lag)
 	}
 	if s.Cost > 0 {
 		fmt.Fprintf(w, "; %s a month", cli.Money(s.Cost, s.Currency))
