@@ -51,10 +51,10 @@ type history struct {
 	rewriter    *rewrite.Rewriter // gives the log cleaner access to remote segments
 	indexer     *indexer.Indexer
 	schemas     func(string) schema.Source // by topic, for the indexer; set once the registry exists
-	postponed   *pack.Postponed            // remote segments that were uploaded unpacked, and are still to be packed
-	proof       *marker.Proof              // checks that all nodes use the same bucket
-	defaults    *storeDefaults             // enables the backup and tiers the existing topics
-	serving     atomic.Bool                // the node has opened its listeners, and is not the temporary node of a restore
+	packer      *pack.Packer
+	proof       *marker.Proof  // checks that all nodes use the same bucket
+	defaults    *storeDefaults // enables the backup and tiers the existing topics
+	serving     atomic.Bool    // the node has opened its listeners, and is not the temporary node of a restore
 }
 
 // openHistory opens the bucket and creates the components of the history stage. They are started later, once all stages
@@ -81,7 +81,7 @@ func openHistory(ctx context.Context, parts *lifecycle.Parts, b *base.Base, m *m
 	h.reads, h.attachments = newAttachments(parts, b, bucket, deps)
 	h.configured = attach.NewConfigured(b.Logger, b.Meta, tier.AttachPoll)
 	packer := newPacker(b)
-	h.postponed = packer.Postponed()
+	h.packer = packer
 	h.tier = tiering.New(tiering.Options{
 		Logger: b.Logger, Registerer: b.Registerer, MaxTopicSeries: b.Config.Metrics.MaxPartitions,
 		BrokerID: b.Config.NodeID, ClusterID: cluster,

@@ -211,7 +211,7 @@ func newPeers(b *base.Base, deps Dependencies) *peers.Client {
 func newRewriters(b *base.Base, h *history, tiered func() []merge.Partition) (*merge.Merger, *repack.Repacker) {
 	return newMerger(b, h, tiered), repack.New(repack.Options{
 		Logger: b.Logger, BrokerID: b.Config.NodeID, Bucket: h.bucket, Metadata: b.Meta, Heavy: b.Heavy,
-		Manifests: h.tier.Manifests(), Rewriter: h.rewriter, Partitions: tiered,
+		Manifests: h.tier.Manifests(), Rewriter: h.rewriter, Packer: h.packer, Partitions: tiered,
 	})
 }
 

@@ -59,7 +59,9 @@ func newReports(b *base.Base, h *history, p *partitions) reports {
 			Leaders: leaders, Summaries: b.Meta.Summaries, StorageClass: class, Attachments: attached.Describe,
 			Risks: risks.Gather, Indexer: h.indexer,
 		},
-		pack: &adminhistory.Pack{Image: b.Meta.Image, Layers: b.Layers, Brokers: p.questions, Repacker: p.repacker},
+		pack: &adminhistory.Pack{
+			Image: b.Meta.Image, Layers: b.Layers, Brokers: p.questions, Repacker: p.repacker, Prices: b.Config.Prices,
+		},
 		drop: &adminhistory.Drop{
 			Image: b.Meta.Image, CatchUp: b.Meta.CatchUp, Brokers: p.questions, Replicas: p.replicas,
 		},

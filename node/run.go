@@ -49,7 +49,8 @@ func (n *Node) run() {
 	parts.Run("merges", p.merger.Run)
 	parts.Run("packing", p.repacker.Run)
 	parts.Run("postponed packing", func(ctx context.Context) error {
-		return p.repacker.RunPostponed(ctx, h.postponed, func() int64 { return b.Live().Tier.UploadBytesPerSecond })
+		rate := func() int64 { return b.Live().Tier.UploadBytesPerSecond }
+		return p.repacker.RunPostponed(ctx, h.packer.Postponed(), rate)
 	})
 	parts.Run("indexing", h.indexer.Run)
 	parts.Run("erasures", p.eraser.Run)

@@ -264,7 +264,7 @@ func (b *broker) repacker(partition *mergeable, step func(string) error) *repack
 	partition.config.RemotePack = true
 	r := repack.New(repack.Options{
 		Logger: slog.New(slog.DiscardHandler), BrokerID: testBroker, Bucket: b.bucket, Metadata: b.meta,
-		Manifests: b.tier.Manifests(), Rewriter: b.rewriter(step),
+		Manifests: b.tier.Manifests(), Rewriter: b.rewriter(step), Packer: b.packer,
 		Partitions: func() []merge.Partition { return []merge.Partition{partition} },
 	})
 	go func() { _ = r.Run(b.t.Context()) }()

@@ -25,6 +25,7 @@ type Pack struct {
 	Layers   func(*image.Image) settings.BrokerLayers
 	Brokers  rpc.Brokers
 	Repacker *repack.Repacker // this broker's repacker
+	Prices   *settings.Prices // nil if no prices are configured
 }
 
 // packRPC starts or stops packing on a broker, and returns the broker's progress.
@@ -39,6 +40,9 @@ type packRequest struct {
 // packTimeout is the timeout of packRPC. It is short, because the handler does no I/O.
 const packTimeout = 5 * time.Second
 
+// minAdvised is the smallest saving that is worth the CPU time and the larger local logs of recompression.
+const minAdvised = 0.1
+
 // Routes returns the packing routes.
 func (p *Pack) Routes() []call.Route {
 	const path = view.PathPack + "/{topic}"
@@ -46,7 +50,8 @@ func (p *Pack) Routes() []call.Route {
 		{
 			Pattern: "GET " + path + "/estimate", Permission: call.ReadTopic, Handler: call.UntimedJSON(p.estimate),
 			Description: "Compresses 32 samples of a topic's objects, and returns a [PackEstimate]. With `check=true`, it " +
-				"first fails with 409 if packing could not start.",
+				"first fails with 409 if packing could not start. With `advice=only`, it reads only the newest objects, " +
+				"and sets only `advice`.",
 		},
 		{
 			Pattern: "GET " + path, Permission: call.ReadTopic, Handler: call.UntimedJSON(p.status),
@@ -54,7 +59,7 @@ func (p *Pack) Routes() []call.Route {
 		},
 		{
 			Pattern: "POST " + path, Permission: call.AlterCluster, Handler: call.UntimedJSON(p.start),
-			Description: "Starts [Packing] a topic's plain objects. `rate` limits the bytes that each broker reads per " +
+			Description: "Starts [Packing] a topic's existing objects. `rate` limits the bytes that each broker reads per " +
 				"second. Fails with 409 while another topic is being packed.",
 		},
 		{
@@ -117,13 +122,27 @@ func (p *Pack) estimate(r *http.Request, _ *call.Caller) (view.PackEstimate, err
 	if err != nil {
 		return view.PackEstimate{}, err
 	}
-	found, err := p.Repacker.Estimate(r.Context(), topic)
+	var found repack.Estimate
+	advice, err := p.Repacker.Advise(r.Context(), topic)
+	if err == nil && r.URL.Query().Get("advice") != "only" {
+		found, err = p.Repacker.Estimate(r.Context(), topic)
+	}
 	if err != nil {
 		return view.PackEstimate{}, call.Reject(http.StatusServiceUnavailable, "%w", err)
 	}
-	return view.PackEstimate{
+	shown := view.PackEstimate{
 		Topic: topic.Name, Objects: found.Objects, Bytes: found.Bytes, PackedBytes: found.PackedBytes,
-	}, nil
+		ReadBytes: found.ReadBytes, Cost: -1, MonthlySaving: -1,
+	}
+	if prices := p.Prices; prices != nil {
+		reads, writes := found.Requests()
+		shown.Currency, shown.Cost = prices.Currency, (reads*prices.Reads+writes*prices.Writes)/1000
+		shown.MonthlySaving = float64(found.Bytes-found.PackedBytes) / (1 << 30) * prices.GBMonth
+	}
+	if saving := 1 - float64(advice.RecodedBytes)/float64(max(advice.Bytes, 1)); advice.Bytes > 0 && saving >= minAdvised {
+		shown.Advice = &view.PackAdvice{Codec: advice.Codec.String(), Setting: "compression.type=lz4", Saving: saving}
+	}
+	return shown, nil
 }
 
 func (p *Pack) status(r *http.Request, _ *call.Caller) (view.Packing, error) {

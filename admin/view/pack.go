@@ -9,6 +9,19 @@ type PackEstimate struct {
 	Objects     int64  `json:"objects"`      // number of remote segments
 	Bytes       int64  `json:"bytes"`        // current size of the remote segments
 	PackedBytes int64  `json:"packed_bytes"` // estimated size after packing
+	ReadBytes   int64  `json:"read_bytes"`   // estimated size of the remote segments that packing reads and replaces
+	// The cost of the requests of packing, and the monthly saving; -1 without prices.
+	Cost          float64     `json:"cost"`
+	MonthlySaving float64     `json:"monthly_saving"`
+	Currency      string      `json:"currency"`
+	Advice        *PackAdvice `json:"advice"` // null if no setting is known to make new remote segments smaller
+}
+
+// PackAdvice says how much smaller new remote segments would be if the broker recompressed their batches.
+type PackAdvice struct {
+	Codec   string  `json:"codec"`   // of the producers: zstd or gzip
+	Setting string  `json:"setting"` // the topic setting, as NAME=VALUE
+	Saving  float64 `json:"saving"`  // the estimated fraction of the bytes that it saves
 }
 
 // Packing is the progress of the current or most recent packing of a topic, summed over all brokers.

@@ -41,6 +41,10 @@ func (h *Handlers) checkTopicChange(img *image.Image, before, after map[string]s
 	if err := img.CheckSettings(image.Registry, image.TopicInfo{Configs: before}, after); err != nil {
 		return err
 	}
+	if value := after[settings.RemotePack]; settings.ForcesCodec(value) && !img.Supports(feature.Columns) {
+		return fmt.Errorf("%s=%s needs feature level %d: run `firn cluster feature-level --raise %[3]d`: %w",
+			settings.RemotePack, value, feature.Columns, kafka.InvalidConfig)
+	}
 	broker := h.options.Layers(img).Lookup
 	if err := settings.CheckTopicChange(before, after, broker); err != nil {
 		return err

@@ -7,6 +7,8 @@ import (
 	"github.com/klauspost/compress/gzip"
 	"github.com/klauspost/compress/zstd"
 	"github.com/pierrec/lz4/v4"
+
+	"github.com/firnlog/firn/broker/record/greedy"
 )
 
 // DefaultLevel selects the default compression level of a codec.
@@ -20,7 +22,7 @@ type compressor struct {
 	gzipLevel int
 	zstd      *zstd.Encoder
 	zstdLevel zstd.EncoderLevel
-	lz4       *lz4.Compressor
+	lz4       *greedy.Compressor
 	lz4HC     *lz4.CompressorHC
 }
 

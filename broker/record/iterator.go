@@ -75,6 +75,9 @@ func (it *Iterator) corrupt(reason string) bool {
 	return false
 }
 
+// Encoded returns all records of the batch, decompressed but not decoded.
+func (it *Iterator) Encoded() []byte { return it.encoded }
+
 // Record is the current record; it is overwritten by Next.
 func (it *Iterator) Record() *Record { return &it.record }
 

@@ -9,6 +9,8 @@ import (
 	"slices"
 
 	"github.com/pierrec/lz4/v4"
+
+	"github.com/firnlog/firn/broker/record/greedy"
 )
 
 // A frame of lz4 (all integers little-endian):
@@ -132,28 +134,25 @@ func lz4HeaderChecksum(descriptor []byte) byte { return byte(xxh32(descriptor) >
 
 // appendLZ4 writes a frame as Kafka's Java producer does: independent blocks of 64 KiB, no checksums but the header's,
 // since the batch has its own.
-func (c *compressor) appendLZ4(dst, src []byte, level int) ([]byte, error) {
-	start := len(dst)
-	dst = binary.LittleEndian.AppendUint32(dst, lz4Magic)
-	dst = append(dst, lz4Version|lz4Independent, lz4MinBlockClass<<4)
-	dst = append(dst, lz4HeaderChecksum(dst[start+lz4AtFlags:]))
-	for block := range slices.Chunk(src, lz4MinBlockMaxSize) {
-		at := len(dst)
-		dst = slices.Grow(dst, lz4WordLen+lz4.CompressBlockBound(len(block)))[:at+lz4WordLen]
-		n, err := c.compressLZ4(block, dst[at+lz4WordLen:cap(dst)], level)
-		if err != nil {
-			return nil, err
+func (c *compressor) appendLZ4(dst, src []byte, level int) (_ []byte, err error) {
+	if level == DefaultLevel || level == lz4DefaultLevel {
+		if c.lz4 == nil {
+			c.lz4 = new(greedy.Compressor)
 		}
-		word := uint32(n)
-		if n == 0 || n >= len(block) {
-			word = uint32(len(block)) | lz4Stored
-			dst = append(dst, block...)
-		} else {
-			dst = dst[:at+lz4WordLen+n]
-		}
-		binary.LittleEndian.PutUint32(dst[at:], word)
+		return c.lz4.Append(dst, src, greedy.LZ4), nil
 	}
-	return binary.LittleEndian.AppendUint32(dst, 0), nil
+	if c.lz4HC == nil {
+		c.lz4HC = new(lz4.CompressorHC)
+	}
+	// Java's level is the base-2 logarithm of the search depth, plus one. This library takes the depth itself.
+	c.lz4HC.Level = 1 << (min(max(level, 1), lz4MaxLevel) - 1)
+	dst = greedy.AppendLZ4Frame(dst, src, func(dst, block []byte) []byte {
+		dst = slices.Grow(dst, lz4.CompressBlockBound(len(block)))
+		n, failure := c.lz4HC.CompressBlock(block, dst[len(dst):cap(dst)])
+		err = errors.Join(err, failure)
+		return dst[:len(dst)+n]
+	})
+	return dst, err
 }
 
 const (
@@ -162,21 +161,6 @@ const (
 	lz4DefaultLevel = 9
 	lz4MaxLevel     = 17
 )
-
-func (c *compressor) compressLZ4(src, dst []byte, level int) (int, error) {
-	if level == DefaultLevel || level == lz4DefaultLevel {
-		if c.lz4 == nil {
-			c.lz4 = new(lz4.Compressor)
-		}
-		return c.lz4.CompressBlock(src, dst)
-	}
-	if c.lz4HC == nil {
-		c.lz4HC = new(lz4.CompressorHC)
-	}
-	// Java's level is the base-2 logarithm of the search depth, plus one. This library takes the depth itself.
-	c.lz4HC.Level = 1 << (min(max(level, 1), lz4MaxLevel) - 1)
-	return c.lz4HC.CompressBlock(src, dst)
-}
 
 // The primes of xxHash.
 const (

@@ -1,10 +1,12 @@
 package record
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"io"
 
+	"github.com/firnlog/firn/broker/record/greedy"
 	"github.com/firnlog/firn/internal/kafka"
 )
 
@@ -89,4 +91,13 @@ func (s *source) appendAll(dst []byte, codec Codec, data []byte, limit int64) ([
 func (b Batch) setCodec(codec Codec) {
 	attributes := b.Attributes()&knownAttributes&^codecMask | int16(codec)
 	binary.BigEndian.PutUint16(b[atAttributes:], uint16(attributes))
+}
+
+// InLZ4 returns a copy of the iterator's batch, as a topic with compression.type=lz4 would store it.
+func (it *Iterator) InLZ4() Batch {
+	batch := Batch(new(greedy.Compressor).Append(bytes.Clone(it.batch[:HeaderSize]), it.encoded, greedy.LZ4))
+	binary.BigEndian.PutUint32(batch[atLength:], uint32(len(batch)-LogOverhead))
+	batch.setCodec(LZ4)
+	batch.updateCRC()
+	return batch
 }

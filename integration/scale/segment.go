@@ -93,7 +93,7 @@ func NewSegment(ctx context.Context, shape Shape) (*Segment, error) {
 	}
 	scratch, err := vfs.NewMem().Create("packed")
 	if err == nil {
-		s.object, err = segment.NewCodec(nil).Pack(ctx, s.object, scratch, 0)
+		s.object, err = segment.NewCodec(nil).Pack(ctx, s.object, scratch, segment.PackOptions{})
 	}
 	return s, err
 }

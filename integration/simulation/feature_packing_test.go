@@ -183,7 +183,7 @@ func (a *actor) readIfPacked(p sampled, below int64) (logCopy, error) {
 			if _, err := a.bucket.Get(a.ended, tree.Key(entry).String(), 0, chunk); err != nil {
 				return logCopy{}, err
 			}
-			if stored, err := codec.StoredSize(a.ended, chunk); err != nil || stored < len(chunk)*3/4 {
+			if stored, err := codec.StoredSize(a.ended, chunk, false); err != nil || stored < len(chunk)*3/4 {
 				return logCopy{}, errors.Join(err, fmt.Errorf("%s is not packed", tree.Key(entry)))
 			}
 		}

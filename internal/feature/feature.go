@@ -17,6 +17,8 @@ const (
 	ElectionCeilings = 12
 	// The metadata keeps the outcomes of transactions for the last uploads of a deleted topic.
 	SavedOutcomes = 12
+	// Chunks of remote segments can be stored in columns, and firn.remote.pack can name a codec.
+	Columns = 12
 	// The state database has a key that a single node of an older release rejects.
 	LevelGuard = 12
 	// The key list of an erasure by offset has fingerprints of its records, which select among a table's rows.

@@ -52,7 +52,7 @@ var imports = []importRow{
 	{packages: "metastore/quorum", never: pebbleAndRaft + " net time"},
 	{packages: "metastore", may: "metastore/..."},
 
-	{packages: "broker/record", never: "net os " + modulePath + "/internal/network"},
+	{packages: "broker/record broker/record/greedy", may: "broker/record/greedy", never: "net os " + modulePath + "/internal/network"},
 	{packages: "broker/record/selector", may: "broker/record", never: pebbleAndRaft + " " + buckets + " net os"},
 	{packages: "broker/wire", may: "broker/record", never: "net/http os"},
 	{packages: "broker/storage", may: "broker/record", never: pebbleAndRaft + " " + buckets + " net os"},
@@ -209,7 +209,7 @@ var imports = []importRow{
 	},
 	{
 		packages: "tiering/...",
-		may:      "broker/storage broker/record metastore/image metastore/command tiering/...",
+		may:      "broker/storage broker/record/... metastore/image metastore/command tiering/...",
 		// Its tests copy real logs, by commits of a real metastore, and have the real cleaner rewrite what they copied.
 		testsMay: "metastore metastore/image/imagetest metastore/quorum metastore/state compaction",
 		never:    pebbleAndRaft + " " + buckets + " net os",

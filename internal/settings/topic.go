@@ -51,8 +51,9 @@ type TopicConfig struct {
 	RemoteDelete bool
 	// RemotePack compresses the chunks of uploaded segments. UndoMs is how long deleted records can be restored; see also
 	// UndoOf.
-	RemotePack bool
-	UndoMs     int64
+	RemotePack  bool
+	PackColumns bool // chunks are stored in columns, once the feature level allows that
+	UndoMs      int64
 	// RemoteRollMs, if positive, lowers the broker's firn.tier.roll.ms for this topic.
 	RemoteRollMs int64
 	// Index lists the terms by which remote segments are indexed, separated by commas.
@@ -167,7 +168,6 @@ func resolveUncapped(overrides map[string]string, broker BrokerLookup) (TopicCon
 		RemoteCopyDisable:           r.boolean("remote.log.copy.disable"),
 		RemoteLogDeleteOnDisable:    r.boolean("remote.log.delete.on.disable"),
 		RemoteDelete:                r.boolean(remoteDelete),
-		RemotePack:                  r.boolean(RemotePack),
 		RemoteRollMs:                r.long(RemoteRollMs),
 		Index:                       r.text(Index),
 		UndoMs:                      r.long(UndoMs),
@@ -188,6 +188,7 @@ func resolveUncapped(overrides map[string]string, broker BrokerLookup) (TopicCon
 	if value, ok := overrides[internalSegmentBytes]; ok && value != "" {
 		t.SegmentBytes = r.long(internalSegmentBytes)
 	}
+	t.RemotePack, t.PackColumns = r.packing(&t)
 	// Jitter is subtracted from SegmentMs, so cap it to keep the roll interval from becoming negative.
 	t.SegmentJitterMs = min(t.SegmentJitterMs, t.SegmentMs)
 	return t, r.err

@@ -132,8 +132,9 @@ func topicOwnRows() []row {
 		{RemoteRollMs, Long, "-1", ClusterWide, rollMs, Acts,
 			"Lowers firn.tier.roll.ms for this topic, so that its records reach the bucket and read replicas sooner. At " +
 				"least 1000; -1 uses the broker's value."},
-		{RemotePack, Boolean, "true", ClusterWide, nil, Acts,
-			"Whether uploads compress the chunks of a segment with zstd where that saves space."},
+		{RemotePack, String, "true", ClusterWide, oneOfAnyCase("true", "false", PackZstd, PackColumns), Acts,
+			"How uploads compress segments: `zstd`; `columns`, which is smaller and slower; or `false`. `true` chooses " +
+				"columns from feature level 12 if the topic keeps records for 90 days or more, and otherwise zstd."},
 		{Index, List, "", ClusterWide, indexTerms, Acts,
 			"What remote segments are indexed by, so that a search for an exact value skips most of them: `key`, " +
 				"`header:NAME` and `value:FIELD`. Adding an entry downloads the existing segments once."},

@@ -26,6 +26,9 @@ const (
 	// HasTimeBounds is set if MinTimestamp is a lower bound for all records, and the object's tail stores the largest
 	// timestamp excluding transaction markers. A reference has the flag if any of its segments has it.
 	HasTimeBounds SegmentFlags = 1 << 3
+	// HasColumns is set if some chunks of a packed object are stored in columns. A reference has the flag if any of its
+	// segments has it.
+	HasColumns SegmentFlags = 1 << 4
 
 	originShift = 8
 	// MaxOrigins is the maximum length of a topic's Origins, because an index into that list must fit in one byte.
@@ -73,6 +76,11 @@ func (e SegmentEntry) Origin() int { return e.Flags.origin() }
 // IsPacked reports whether the object has compressed chunks.
 func (e SegmentEntry) IsPacked() bool { return e.Flags&Packed != 0 }
 
+// CanBePacked reports whether packing the object again might shrink it: with columns, or else with zstd alone.
+func (e SegmentEntry) CanBePacked(columns bool) bool {
+	return !e.IsPacked() || columns && e.Flags&HasColumns == 0
+}
+
 // UnpackedBytes returns the size of the object with all its chunks decompressed.
 func (e SegmentEntry) UnpackedBytes() int64 {
 	if e.IsPacked() {
@@ -103,7 +111,7 @@ func (e SegmentEntry) Summary() Summary {
 //	       0     1  version: 2 with the flag packed, otherwise 1
 //	       1     1  kind: 1 segment (2 leaf and 3 node are references, which are longer)
 //	       2     2  origin (high byte), flags (low byte): 1 aborted transactions, 2 packed, 4 lost offsets,
-//	                8 time bounds
+//	                8 time bounds, 16 columns
 //	       4     4  leader epoch
 //	       8     8  base offset
 //	      16     8  end offset (exclusive)

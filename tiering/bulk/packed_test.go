@@ -23,7 +23,7 @@ func (s *scratch) ReadAt(p []byte, position int64) (int, error) {
 
 func (h *history) pack(object *segment.Object) *segment.Object {
 	h.t.Helper()
-	packed, err := segment.NewCodec(nil).Pack(h.t.Context(), object, &scratch{}, 0)
+	packed, err := segment.NewCodec(nil).Pack(h.t.Context(), object, &scratch{}, segment.PackOptions{})
 	if err != nil || !packed.Tail.IsPacked() {
 		h.t.Fatalf("the object is not packed: %v", err)
 	}

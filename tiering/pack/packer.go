@@ -9,6 +9,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/heavy"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/limit"
@@ -47,11 +48,27 @@ type Packer struct {
 	postponed Postponed
 }
 
-// Metric labels for the reason why an object is stored uncompressed although packing is enabled for its topic.
+// Metric labels for the reason why an object is compressed less than its topic's settings ask.
 const (
-	reasonBehind = "behind"
-	reasonFailed = "failed"
+	reasonBehind  = "behind"
+	reasonFailed  = "failed"
+	reasonColumns = "columns" // the columns of a chunk failed their check
 )
+
+// InColumns reports whether a topic's new objects are stored in columns.
+func (p *Packer) InColumns(id kafka.TopicID) bool {
+	if p == nil {
+		return false
+	}
+	img := p.options.Image()
+	topic, found := img.TopicInfoByID(id)
+	cfg, err := settings.ResolveTopic(topic.Configs, p.options.Layers(img).Lookup)
+	return found && err == nil && inColumns(img, &cfg)
+}
+
+func inColumns(img *image.Image, cfg *settings.TopicConfig) bool {
+	return cfg.PackColumns && img.Supports(feature.Columns)
+}
 
 // New returns a Packer.
 func New(options Options) *Packer {
@@ -59,11 +76,12 @@ func New(options Options) *Packer {
 		options: options, codec: segment.NewCodec(options.Heavy), warnings: limit.Log{Lines: 1, Interval: time.Minute},
 		skipped: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "firn_tier_pack_skipped_total",
-			Help: "Objects that were not packed because uploads were behind or packing failed.",
+			Help: "Objects that were not packed because uploads were behind or packing failed, or whose columns failed.",
 		}, []string{"reason"}),
 	}
 	p.skipped.WithLabelValues(reasonBehind)
 	p.skipped.WithLabelValues(reasonFailed)
+	p.skipped.WithLabelValues(reasonColumns)
 	if options.Registerer != nil {
 		options.Registerer.MustRegister(p.skipped)
 	}
@@ -75,7 +93,9 @@ func (p *Packer) Postponed() *Postponed { return &p.postponed }
 
 // Hints are the uploader's inputs to the decision whether to compress an object.
 type Hints struct {
-	Behind         bool // uploads are behind, so there is no time for packing
+	Behind bool // uploads are behind, so there is no time for packing
+	// Hurried, if set, is the time from which the remaining chunks use zstd, so that uploads do not fall behind.
+	Hurried        time.Time
 	Incompressible bool // the partition's previous object did not compress
 }
 
@@ -86,8 +106,8 @@ type Prepared struct {
 	// Incompressible is true if the object did not compress, and is large enough to suggest that the partition's next
 	// object will not either.
 	Incompressible bool
-	// Skipped is true if packing failed, or was skipped because uploads are behind, so packing the object later may still
-	// shrink it.
+	// Skipped is true if packing failed, or if there was no time for it or for columns, so packing the object later may
+	// still shrink it.
 	Skipped bool
 	// Failure is the error that prevented packing, or nil.
 	Failure error
@@ -137,37 +157,51 @@ func (p *Packer) apply(ctx context.Context, prepared *Prepared, hints Hints) {
 		p.skipped.WithLabelValues(reasonBehind).Inc()
 		prepared.Skipped = true
 	default:
-		p.pack(ctx, prepared, hints)
+		p.pack(ctx, prepared, hints, inColumns(img, &cfg))
 	}
 }
 
-func (p *Packer) pack(ctx context.Context, prepared *Prepared, hints Hints) {
+func (p *Packer) pack(ctx context.Context, prepared *Prepared, hints Hints, columns bool) {
 	packing := ctx
 	if deadline, limited := ctx.Deadline(); limited { // leave half of the time for the upload
 		var cancel context.CancelFunc
 		packing, cancel = context.WithTimeout(ctx, time.Until(deadline)/2)
 		defer cancel()
+		if half := time.Now().Add(time.Until(deadline) / 4); hints.Hurried.IsZero() || half.Before(hints.Hurried) {
+			hints.Hurried = half
+		}
 	}
-	misses := 0
+	var hurried bool
+	var fault error
+	options := segment.PackOptions{OnFault: func(err error) { fault = err }, Columns: func() bool {
+		hurried = columns && !hints.Hurried.IsZero() && time.Now().After(hints.Hurried)
+		return columns && !hurried
+	}}
 	if hints.Incompressible {
-		misses = segment.MaxMisses
+		options.Misses = segment.MaxMisses
 	}
 	file := &scratch{options: &p.options, name: path.Join(p.options.Dir, prepared.Tail.UploadID.Hex()+".packed")}
-	packed, err := p.codec.Pack(packing, prepared.Object, file, misses)
+	packed, err := p.codec.Pack(packing, prepared.Object, file, options)
 	if err == nil {
-		prepared.Object, prepared.scratch = packed, file
+		prepared.Object, prepared.scratch, prepared.Skipped = packed, file, hurried && !packed.Tail.HasColumns
 		prepared.Incompressible = !packed.Tail.IsPacked() && len(packed.Tail.Checksums) >= segment.MaxMisses
+		if fault != nil {
+			p.warn(prepared, reasonColumns, "failed to store a chunk in columns; it is stored with zstd", fault)
+		}
 		return
 	}
 	file.remove()
 	prepared.Skipped, prepared.Failure = true, fmt.Errorf("pack the segment: %w", err)
-	if ctx.Err() != nil {
-		return
+	if ctx.Err() == nil {
+		p.warn(prepared, reasonFailed, "failed to pack a segment; it is stored uncompressed", err)
 	}
-	p.skipped.WithLabelValues(reasonFailed).Inc()
+}
+
+func (p *Packer) warn(prepared *Prepared, reason, message string, err error) {
+	p.skipped.WithLabelValues(reason).Inc()
 	if allowed, suppressed := p.warnings.Allow(); allowed {
 		name := kafka.TopicPartition{Topic: prepared.Tail.Topic, Partition: prepared.Tail.Partition.Partition}
-		p.options.Logger.Warn("failed to pack a segment; it is stored uncompressed", "partition", name.String(),
+		p.options.Logger.Warn(message, "partition", name.String(),
 			"base", prepared.Tail.BaseOffset, "suppressed", suppressed, "err", err)
 	}
 }

@@ -28,6 +28,16 @@ type Estimate struct {
 	Objects     int64
 	Bytes       int64 // the current total size of the objects
 	PackedBytes int64 // the estimated total size after packing
+	ReadBytes   int64 // the estimated size of the objects that packing rewrites
+}
+
+// Requests estimates the read and write requests of packing. Each object is read with its tail in parts, and written
+// in parts with two objects of the manifest.
+func (e Estimate) Requests() (reads, writes float64) {
+	const readBytes, partBytes = 2 << 20, 16 << 20
+	objects := float64(e.Objects) * float64(e.ReadBytes) / float64(max(e.Bytes, 1))
+	written := e.ReadBytes - (e.Bytes - e.PackedBytes)
+	return 2*objects + float64(e.ReadBytes)/readBytes, 3*objects + float64(max(written, 0))/partBytes
 }
 
 // Estimate predicts a topic's packed size by compressing evenly spaced sample chunks. It works on any node.
@@ -61,6 +71,9 @@ func (r *Repacker) Estimate(ctx context.Context, topic *image.Topic) (estimate E
 	}
 	estimate.PackedBytes = estimate.Bytes
 	for _, share := range saved {
+		if share > 0 {
+			estimate.ReadBytes += estimate.Bytes / samples
+		}
 		estimate.PackedBytes -= int64(share * float64(estimate.Bytes) / samples)
 	}
 	return estimate, nil
@@ -69,26 +82,61 @@ func (r *Repacker) Estimate(ctx context.Context, topic *image.Topic) (estimate E
 // sample returns the fraction of bytes that packing saves in one chunk. at is the chunk's relative position, from 0 to
 // 1, in the partition's stored bytes.
 func (r *Repacker) sample(ctx context.Context, tp kafka.TopicIDPartition, at float64) (float64, error) {
+	columns := r.options.Packer.InColumns(tp.ID)
+	s, err := r.read(ctx, tp, func(ctx context.Context, tree *manifest.Tree) (command.SegmentEntry, float64, error) {
+		entry, at, err := locate(ctx, tree, at)
+		if !entry.CanBePacked(columns) {
+			entry = command.SegmentEntry{}
+		}
+		return entry, at, err
+	})
+	if err != nil || s.chunk == nil {
+		return 0, err
+	}
+	stored, err := r.codec.StoredSize(ctx, s.chunk, columns)
+	if s.entry.IsPacked() && int64(stored) > s.storedBytes-s.storedBytes/32 {
+		return 0, err // the chunk stays a zstd frame
+	}
+	data := float64(s.entry.ObjectBytes-int64(s.entry.TailBytes)) / float64(s.entry.ObjectBytes)
+	return (1 - float64(stored)/float64(s.storedBytes)) * data, err
+}
+
+// sampled is a plain chunk of an object.
+type sampled struct {
+	entry       command.SegmentEntry
+	chunk       []byte
+	storedBytes int64
+}
+
+// read reads the chunk at the relative position in the segment that choose returns. The result is zero if the segment
+// is, or if its object cannot be read: packing skips and reports such an object.
+func (r *Repacker) read(ctx context.Context, tp kafka.TopicIDPartition,
+	choose func(context.Context, *manifest.Tree) (command.SegmentEntry, float64, error),
+) (s sampled, err error) {
 	tree, err := r.options.Manifests.Get(ctx, tp)
 	if err != nil {
-		return 0, err
+		return s, err
 	}
-	entry, at, err := locate(ctx, tree, at)
-	if err != nil || entry.IsPacked() || entry.DataBytes == 0 {
-		return 0, err
+	entry, at, err := choose(ctx, tree)
+	if err != nil || entry.DataBytes == 0 {
+		return s, err
 	}
-	position := min(int64(at*float64(entry.DataBytes)), entry.DataBytes-1)
-	position -= position % segment.DefaultChunkBytes
-	chunk := make([]byte, min(segment.DefaultChunkBytes, entry.DataBytes-position))
-	_, err = r.options.Bucket.Get(ctx, tree.Key(entry).String(), position, chunk)
-	if errors.Is(err, objectstore.ErrNotFound) || errors.Is(err, objectstore.ErrArchived) {
-		return 0, nil // no saving: packing skips and reports such an object
+	tail, err := tree.ReadTail(ctx, r.options.Bucket, entry)
+	if err == nil {
+		position := min(int64(at*float64(tail.DataBytes)), tail.DataBytes-1) / tail.ChunkBytes * tail.ChunkBytes
+		s = sampled{entry, make([]byte, min(tail.ChunkBytes, tail.DataBytes-position)), tail.StoredSizeAt(position)}
+		err = r.codec.Read(ctx, r.options.Bucket, tree.Key(entry).String(), tail, position, s.chunk)
 	}
-	if err != nil {
-		return 0, err
+	if errors.Is(err, objectstore.ErrNotFound) || errors.Is(err, objectstore.ErrArchived) || segment.IsCorrupt(err) {
+		return sampled{}, nil
 	}
-	stored, err := r.codec.StoredSize(ctx, chunk)
-	return (1 - float64(stored)/float64(len(chunk))) * float64(entry.DataBytes) / float64(entry.ObjectBytes), err
+	return s, err
+}
+
+// newest chooses the start of a manifest's last segment.
+func newest(ctx context.Context, tree *manifest.Tree) (command.SegmentEntry, float64, error) {
+	entry, _, err := locate(ctx, tree, 1)
+	return entry, 0, err
 }
 
 // locate returns the segment at relative position at (0 to 1) in a manifest's stored bytes, and the corresponding

@@ -255,8 +255,8 @@ type batch struct {
 	bytes, weight int64
 }
 
-// firstPlain finds the first unpacked objects in a range, and waits until they may be replaced. It returns several only
-// if they fit into rewrite.ShareBytes and into one second of the rate limit.
+// firstPlain finds the first objects in a range that can be packed, and waits until they may be replaced. It returns
+// several only if they fit into rewrite.ShareBytes and into one second of the rate limit.
 func (p *pass) firstPlain(ctx context.Context, tp kafka.TopicIDPartition, from, to int64) (plain batch, err error) {
 	ctx, cancel := watchdog.WithTimeout(ctx, lookTimeout)
 	defer cancel()
@@ -264,15 +264,15 @@ func (p *pass) firstPlain(ctx context.Context, tp kafka.TopicIDPartition, from, 
 	if err != nil {
 		return plain, err
 	}
-	rate := p.pace.bytesPerSecond.Load()
+	rate, columns := p.pace.bytesPerSecond.Load(), p.options.Packer.InColumns(tp.ID)
 	for entry, err := range tree.ScanSegments(ctx, max(from, tree.VisibleStart), to) {
 		if err != nil && len(plain.entries) == 0 {
 			return plain, err
 		}
-		if entry.IsPacked() {
+		if !entry.CanBePacked(columns) {
 			continue
 		}
-		bytes, weight := plain.bytes+entry.ObjectBytes, plain.weight+rewrite.Weight(entry.ObjectBytes)
+		bytes, weight := plain.bytes+entry.ObjectBytes, plain.weight+rewrite.Weight(entry.UnpackedBytes())
 		if len(plain.entries) > 0 && (err != nil || weight > rewrite.ShareBytes || rate > 0 && bytes > rate) {
 			break
 		}

@@ -16,6 +16,7 @@ import (
 	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/tiering/manifest"
 	"github.com/firnlog/firn/tiering/merge"
+	"github.com/firnlog/firn/tiering/pack"
 	"github.com/firnlog/firn/tiering/rewrite"
 	"github.com/firnlog/firn/tiering/segment"
 )
@@ -28,6 +29,7 @@ type Options struct {
 	Metadata   merge.Metadata
 	Manifests  *manifest.Manifests
 	Rewriter   *rewrite.Rewriter
+	Packer     *pack.Packer  // says which topics use columns; it may be nil
 	Heavy      *heavy.Budget // paces the compression of samples; it may be nil
 	Partitions func() []merge.Partition
 }

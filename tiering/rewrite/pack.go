@@ -19,7 +19,7 @@ var ErrNoGain = errors.New("packing does not make the object smaller")
 // incompressible object.
 const packSamples = 4
 
-// Pack replaces a plain object with its packed form, and returns the new entry. Its reads are limited by rate. If the
+// Pack replaces an object with its packed form, or a packed one with its form in columns, and returns the new entry. Its reads are limited by rate. If the
 // object is no longer part of the log, the error is storage.ErrSegmentsChanged.
 func (l *Log) Pack(ctx context.Context, old command.SegmentEntry, rate *limit.Bytes) (command.SegmentEntry, error) {
 	s, err := l.replace([]command.SegmentEntry{old}, old.BaseOffset, old.EndOffset)
@@ -74,10 +74,10 @@ func (s *Sink) copyObject(ctx context.Context, old command.SegmentEntry, rate *l
 	return nil
 }
 
-// sample returns ErrNoGain if none of up to packSamples evenly spaced chunks compresses well. It stops at the first
-// chunk that does.
+// sample returns ErrNoGain if none of up to packSamples evenly spaced chunks would shrink. It stops at the first chunk
+// that would.
 func (l *Log) sample(ctx context.Context, tail *segment.Tail, read func(position, size int64) ([]byte, error)) error {
-	chunks := int64(len(tail.Checksums))
+	chunks, columns := int64(len(tail.Checksums)), l.options.Packer.InColumns(l.tp.ID)
 	samples := min(chunks, packSamples)
 	for i := range samples {
 		position := i * chunks / samples * tail.ChunkBytes
@@ -85,7 +85,7 @@ func (l *Log) sample(ctx context.Context, tail *segment.Tail, read func(position
 		if err != nil {
 			return err
 		}
-		if stored, err := l.codec.StoredSize(ctx, chunk); err != nil || stored < len(chunk) {
+		if stored, err := l.codec.StoredSize(ctx, chunk, columns); err != nil || int64(stored) < tail.StoredSizeAt(position) {
 			return err
 		}
 	}

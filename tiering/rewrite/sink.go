@@ -33,7 +33,7 @@ type Sink struct {
 	aborted            []segment.AbortedTransaction
 	index              segment.Indexes
 	indexBase          int64                     // the base of the relative offsets in index
-	onlyPacked         bool                      // commit the segment only if it could be packed
+	onlyPacked         bool                      // commit the segment only if it is packed better than the old one
 	copies             bool                      // true if the batches are exact copies of the old segments'
 	compacts           bool                      // true for log cleaner output, which a legal hold must block
 	compactedEnd       int64                     // for log cleaner output: the offset up to which the pass may have read
@@ -204,7 +204,7 @@ func (s *Sink) put(ctx context.Context, id kafka.UUID, last *segment.Tail) (comm
 	prepared := l.options.Packer.Prepare(ctx, object, pack.Hints{})
 	defer prepared.Release()
 	entry := prepared.Tail.Entry().WithOrigin(l.topic.Origin())
-	if s.onlyPacked && !entry.IsPacked() {
+	if s.onlyPacked && entry.CanBePacked(s.old[0].IsPacked()) {
 		return entry, cmp.Or(prepared.Failure, ErrNoGain)
 	}
 	ctx, cancel := watchdog.WithTimeout(ctx, l.options.Deadline)

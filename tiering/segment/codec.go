@@ -13,11 +13,15 @@ import (
 
 	"github.com/firnlog/firn/internal/heavy"
 	"github.com/firnlog/firn/internal/limit"
+	"github.com/firnlog/firn/tiering/segment/columns"
 )
 
 // liveBlockBytes is the zstd block size used while the broker serves live traffic. It is small because a block is
 // compressed without yielding, so a live request may have to wait for one.
 const liveBlockBytes = 16 << 10
+
+// ownBlockBytes is the size from which a part of a frame is worth the tables of a zstd block.
+const ownBlockBytes = 512
 
 // Codec compresses and decompresses chunks. It is safe for concurrent use. It works on at most one chunk per CPU core
 // in each direction, which bounds its memory, and allocates encoders and decoders on demand.
@@ -25,15 +29,17 @@ type Codec struct {
 	budget             *heavy.Budget
 	encoding, decoding *limit.Gate
 	encoders, decoders sync.Pool // pools of *zstd.Encoder and *decoder
-	// compress appends the zstd frame of a chunk to dst. Tests replace it with a faulty one.
+	columnEncoders     sync.Pool // of *columnEncoder
+	// compress and split append a chunk to dst as a zstd frame and in columns. Tests replace them with faulty ones.
 	compress func(ctx context.Context, dst, plain []byte) ([]byte, error)
+	split    func(ctx context.Context, dst, plain []byte, how form) ([]byte, error)
 }
 
 // NewCodec returns a codec whose CPU work is paced by budget, which may be nil.
 func NewCodec(budget *heavy.Budget) *Codec {
 	cores := runtime.GOMAXPROCS(0)
 	c := &Codec{budget: budget, encoding: limit.NewGate(cores), decoding: limit.NewGate(cores)}
-	c.compress = c.encode
+	c.compress, c.split = c.encode, c.encodeColumns
 	return c
 }
 
@@ -54,38 +60,59 @@ func (c *Codec) encode(ctx context.Context, dst, plain []byte) (frame []byte, er
 	}
 	defer c.encoding.Leave()
 	encoder, pooled := c.encoders.Get().(*zstd.Encoder)
-	if !pooled { // Frames need no checksum, because the object's tail stores one for each uncompressed chunk.
-		encoder, err = zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1),
-			zstd.WithWindowSize(maxPackedChunkBytes), zstd.WithEncoderCRC(false))
-		if err != nil {
+	if !pooled {
+		if encoder, err = newEncoder(zstd.SpeedFastest); err != nil {
 			return nil, err
 		}
 	}
+	if frame, err = c.appendFrame(dst, encoder, plain); err == nil {
+		c.encoders.Put(encoder)
+	}
+	return frame, err
+}
+
+// newEncoder omits the checksum of a frame, because the object's tail stores one for each uncompressed chunk.
+func newEncoder(level zstd.EncoderLevel) (*zstd.Encoder, error) {
+	return zstd.NewWriter(nil, zstd.WithEncoderLevel(level), zstd.WithEncoderConcurrency(1),
+		zstd.WithWindowSize(maxPackedChunkBytes), zstd.WithEncoderCRC(false))
+}
+
+// appendFrame compresses the concatenated parts into one frame. Each large part gets blocks, and so statistics, of its
+// own, but can still refer to the parts before it.
+func (c *Codec) appendFrame(dst []byte, encoder *zstd.Encoder, parts ...[]byte) (_ []byte, err error) {
 	out := bytes.NewBuffer(dst)
 	encoder.Reset(out)
-	for len(plain) > 0 && err == nil {
-		size, live := len(plain), c.budget.Shared()
-		if live {
-			size = min(size, liveBlockBytes)
+	pending := 0
+	for _, plain := range parts {
+		if err == nil && len(plain) > 0 && max(pending, len(plain)) >= ownBlockBytes {
+			err, pending = encoder.Flush(), 0
 		}
-		size = c.budget.Step(size)
-		if _, err = encoder.Write(plain[:size]); err == nil && live && size < len(plain) {
-			err = encoder.Flush()
+		pending += len(plain)
+		for len(plain) > 0 && err == nil {
+			size, live := len(plain), c.budget.Shared()
+			if live {
+				size = min(size, liveBlockBytes)
+			}
+			size = c.budget.Step(size)
+			if _, err = encoder.Write(plain[:size]); err == nil && live && size < len(plain) {
+				err = encoder.Flush()
+			}
+			plain = plain[size:]
 		}
-		plain = plain[size:]
 	}
 	if err := errors.Join(err, encoder.Close()); err != nil {
 		return nil, err
 	}
-	c.encoders.Put(encoder)
 	return out.Bytes(), nil
 }
 
 // decoder holds the reusable state for decompressing one chunk.
 type decoder struct {
-	zstd  *zstd.Decoder
-	frame []byte
-	input bytes.Reader
+	zstd   *zstd.Decoder
+	frame  []byte
+	input  bytes.Reader
+	parts  []byte
+	joiner *columns.Joiner
 }
 
 // decode decompresses frame into plain; the two may overlap. It returns a *CorruptError unless the frame decompresses
@@ -106,8 +133,13 @@ func (c *Codec) decode(ctx context.Context, plain, frame []byte, position int64)
 	}
 	defer c.decoders.Put(d)
 	d.frame = append(d.frame[:0], frame...)
-	d.input.Reset(d.frame)
-	if err := d.fill(c.budget, plain); err != nil {
+	if len(frame) > 0 && frame[0] == modeColumns {
+		err = c.join(d, plain)
+	} else {
+		d.input.Reset(d.frame)
+		err = d.fill(c.budget, plain)
+	}
+	if err != nil {
 		// The cause is not wrapped: io.ErrUnexpectedEOF would mean that the object is too short.
 		return corrupt(position, "the chunk does not decompress to %d bytes: %s", len(plain), err.Error())
 	}

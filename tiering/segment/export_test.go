@@ -9,3 +9,10 @@ func (c *Codec) InterceptFrames(change func(plain, frame []byte) []byte) {
 		return change(plain, frame), err
 	}
 }
+
+// InterceptColumns passes each chunk that the codec stores in columns through change.
+func (c *Codec) InterceptColumns(change func(plain []byte) []byte) {
+	c.split = func(ctx context.Context, dst, plain []byte, how form) ([]byte, error) {
+		return c.encodeColumns(ctx, dst, change(plain), how)
+	}
+}

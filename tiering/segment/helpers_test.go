@@ -3,6 +3,7 @@ package segment_test
 import (
 	"bytes"
 	"encoding/binary"
+	"encoding/hex"
 	"testing"
 
 	"github.com/firnlog/firn/broker/record"
@@ -93,11 +94,17 @@ func tailFor(b built, base, end int64) segment.Tail {
 
 // threeBatches is the data of most tests: offsets 100 to 109, the largest timestamp at offset 104.
 func threeBatches() built {
-	return build(100,
+	b := build(100,
 		batchSpec{baseOffset: 100, timestamps: []int64{1000, 1005, 1002}},
 		batchSpec{baseOffset: 103, timestamps: []int64{1010, 1030, 1020, 1030}, codec: record.Zstd},
 		batchSpec{baseOffset: 107, timestamps: []int64{1025, 1026, 1029}, codec: record.LZ4},
 	)
+	// Golden objects have the last batch as release 0.7 compressed it.
+	last, _ := hex.DecodeString("000000000000006b0000007b0000000302ffc641a900030000000200000000000004010000000000000405ffffff" +
+		"ffffffffffffffffffffff0000000304224d186040823b000000af3a000000066b65792861010000ce003a000202" +
+		"066b65792862620200c0003a000804066b65792863630200000200b0636363636363636363630000000000")
+	b.data = append(b.data[:b.positions[2]], last...)
+	return b
 }
 
 func newObject(t *testing.T, b built, tail segment.Tail) *segment.Object {

@@ -12,6 +12,7 @@ const (
 	// uncompressed data size.
 	packingFixedSize = 9
 	codecZstd        = 1
+	codecColumns     = 2 // each compressed chunk is a zstd frame or in columns
 	// maxPackedChunkBytes limits the uncompressed chunk size of a packed object, and so the memory needed to decompress a
 	// chunk.
 	maxPackedChunkBytes = DefaultChunkBytes
@@ -41,11 +42,21 @@ func (t *Tail) chunk(index int64) (plain, stored extent) {
 	return plain, stored
 }
 
+// StoredSizeAt returns the stored size of the chunk that has a position of the plain data.
+func (t *Tail) StoredSizeAt(position int64) int64 {
+	_, stored := t.chunk(position / t.ChunkBytes)
+	return stored.size
+}
+
 func (t *Tail) appendPacking(dst []byte) []byte {
 	dst = binary.BigEndian.AppendUint16(dst, sectionPacking)
 	dst = binary.BigEndian.AppendUint16(dst, sectionMustBeKnown)
 	dst = binary.BigEndian.AppendUint32(dst, uint32(packingFixedSize+4*len(t.StoredEnds)))
-	dst = binary.BigEndian.AppendUint64(append(dst, codecZstd), uint64(t.DataBytes))
+	codec := byte(codecZstd)
+	if t.HasColumns {
+		codec = codecColumns
+	}
+	dst = binary.BigEndian.AppendUint64(append(dst, codec), uint64(t.DataBytes))
 	position := int64(0)
 	for _, end := range t.StoredEnds {
 		dst, position = binary.BigEndian.AppendUint32(dst, uint32(end-position)), end
@@ -57,7 +68,7 @@ func (t *Tail) parsePacking(data []byte) error {
 	if len(data) <= packingFixedSize {
 		return fmt.Errorf("too short: %d bytes", len(data))
 	}
-	if data[0] != codecZstd {
+	if data[0] != codecZstd && data[0] != codecColumns {
 		return fmt.Errorf("codec %d is not supported by release %s", data[0], buildinfo.Release)
 	}
 	dataBytes, lengths := int64At(data, 1), data[packingFixedSize:]
@@ -78,7 +89,7 @@ func (t *Tail) parsePacking(data []byte) error {
 	if end == dataBytes {
 		return fmt.Errorf("none of the %d chunks is compressed", len(ends))
 	}
-	t.DataBytes, t.StoredEnds = dataBytes, ends
+	t.DataBytes, t.StoredEnds, t.HasColumns = dataBytes, ends, data[0] == codecColumns
 	return nil
 }
 

@@ -1,7 +1,6 @@
 package segment
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"hash/crc32"
@@ -25,24 +24,39 @@ type Scratch interface {
 	io.WriterAt
 }
 
-// StoredSize returns the size with which Pack would store a chunk.
-func (c *Codec) StoredSize(ctx context.Context, chunk []byte) (int, error) {
-	frame, err := c.compress(ctx, nil, chunk)
-	if err != nil || !gains(len(chunk), len(frame)) {
+// PackOptions say how Pack compresses an object. The zero value uses only zstd.
+type PackOptions struct {
+	// Misses is the number of incompressible chunks assumed to precede the object; see MaxMisses.
+	Misses int
+	// Columns, if set, is asked for each chunk whether it may be stored in columns, which needs feature.Columns.
+	Columns func() bool
+	// OnFault is told why the columns of a chunk failed their check, after which it is stored with zstd. It must be set
+	// if Columns is.
+	OnFault func(error)
+}
+
+// StoredSize returns the size with which Pack would store a chunk, with or without columns.
+func (c *Codec) StoredSize(ctx context.Context, chunk []byte, columns bool) (int, error) {
+	options := PackOptions{Columns: func() bool { return columns }, OnFault: func(error) {}}
+	stored, err := (&chooser{codec: c, options: options, estimates: true}).compress(ctx, chunk)
+	if stored == nil {
 		return len(chunk), err
 	}
-	return len(frame), nil
+	return len(stored), err
 }
 
 // Pack returns the packed form of an object from New, or the object itself if no chunk compresses well. The result
-// reads its compressed chunks from scratch and the others from the original data. misses is the number of
-// incompressible chunks assumed to precede the object; see MaxMisses.
+// reads its compressed chunks from scratch and the others from the original data.
 //
 // Because the object will be the only copy of its records, each compressed chunk is decompressed and compared with the
 // original. The object's CRC32C is computed from the verified bytes in memory, so the upload fails if scratch corrupts
 // them.
-func (c *Codec) Pack(ctx context.Context, object *Object, scratch Scratch, misses int) (*Object, error) {
-	p := &packer{codec: c, tail: object.Tail, data: packedData{source: object.data, scratch: scratch}}
+func (c *Codec) Pack(ctx context.Context, object *Object, scratch Scratch, options PackOptions) (*Object, error) {
+	p := &packer{
+		chooser: chooser{codec: c, options: options}, tail: object.Tail,
+		data: packedData{source: object.data, scratch: scratch},
+	}
+	misses := options.Misses
 	for index := range int64(len(p.tail.Checksums)) {
 		if misses >= MaxMisses && index%tryEvery != 0 {
 			continue
@@ -62,19 +76,20 @@ func (c *Codec) Pack(ctx context.Context, object *Object, scratch Scratch, misse
 		return nil, err
 	}
 	tail := *object.Tail
-	tail.StoredEnds, tail.parsedBytes = p.data.ends, 0
+	tail.StoredEnds, tail.HasColumns, tail.parsedBytes = p.data.ends, p.hasColumns, 0
 	return newObject(&p.data, &tail, p.checksum)
 }
 
 // packer holds the state of one call of Pack.
 type packer struct {
-	codec    *Codec
+	chooser
 	tail     *Tail // the unpacked object's tail
 	data     packedData
 	checksum uint32 // the CRC-32C of the chunks added to data so far
 	written  int64  // bytes written to the scratch file
 
-	plain, frame, unpacked []byte
+	hasColumns bool
+	plain      []byte
 }
 
 // read returns a verified chunk of the plain object, which is valid until the next call.
@@ -97,35 +112,23 @@ func (p *packer) try(ctx context.Context, index int64) (packed bool, err error) 
 	if err != nil {
 		return false, err
 	}
-	if p.frame, err = p.codec.compress(ctx, p.frame[:0], chunk); err != nil || !gains(len(chunk), len(p.frame)) {
+	stored, err := p.compress(ctx, chunk)
+	if err != nil || stored == nil {
 		return false, err
 	}
-	if p.unpacked == nil {
-		p.unpacked = make([]byte, len(p.plain))
-	}
-	unpacked := p.unpacked[:len(chunk)]
-	if err := p.codec.decode(ctx, unpacked, p.frame, index*p.tail.ChunkBytes); err != nil {
-		// Do not wrap the *CorruptError: the segment itself is intact.
-		return false, fmt.Errorf("the compressor's output is invalid: %s", err.Error())
-	}
-	for step := range p.codec.budget.Steps(unpacked) {
-		if !bytes.HasPrefix(chunk, step) {
-			return false, fmt.Errorf("the compressor's output does not decompress to its %d bytes of input", len(unpacked))
-		}
-		chunk = chunk[len(step):]
-	}
+	p.hasColumns = p.hasColumns || stored[0] == modeColumns
 	if err := p.addPlainChunks(index); err != nil {
 		return false, err
 	}
-	n, err := p.data.scratch.WriteAt(p.frame, p.written)
-	if err == nil && n < len(p.frame) {
+	n, err := p.data.scratch.WriteAt(stored, p.written)
+	if err == nil && n < len(stored) {
 		err = io.ErrShortWrite
 	}
 	if err != nil {
 		return false, err
 	}
-	p.add(p.frame, place{scratch: true, position: p.written})
-	p.written += int64(len(p.frame))
+	p.add(stored, place{scratch: true, position: p.written})
+	p.written += int64(len(stored))
 	return true, nil
 }
 

@@ -75,7 +75,7 @@ func chunked(t testing.TB, kinds string) (data []byte, object *segment.Object) {
 
 func pack(t testing.TB, codec *segment.Codec, object *segment.Object, misses int) *segment.Object {
 	t.Helper()
-	packed, err := codec.Pack(t.Context(), object, &inMemory{}, misses)
+	packed, err := codec.Pack(t.Context(), object, &inMemory{}, segment.PackOptions{Misses: misses})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -160,7 +160,7 @@ func TestAChunkMustShrinkByATenth(t *testing.T) {
 	for frame, want := range map[int]int{900: 900, 901: 1000} {
 		codec := segment.NewCodec(nil)
 		codec.InterceptFrames(func(_, _ []byte) []byte { return make([]byte, frame) })
-		if got, err := codec.StoredSize(t.Context(), make([]byte, 1000)); got != want || err != nil {
+		if got, err := codec.StoredSize(t.Context(), make([]byte, 1000), false); got != want || err != nil {
 			t.Errorf("a frame of %d bytes is stored in %d: %v", frame, got, err)
 		}
 	}
@@ -188,7 +188,7 @@ func TestAFaultOfTheCompressorIsNoticedBeforeTheUpload(t *testing.T) {
 	} {
 		codec := segment.NewCodec(nil)
 		codec.InterceptFrames(fault)
-		if _, err := codec.Pack(t.Context(), plain, &inMemory{}, 0); err == nil || segment.IsCorrupt(err) {
+		if _, err := codec.Pack(t.Context(), plain, &inMemory{}, segment.PackOptions{}); err == nil || segment.IsCorrupt(err) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

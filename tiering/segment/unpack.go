@@ -1,8 +1,13 @@
 package segment
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"io"
+	"runtime"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/firnlog/firn/metastore/command"
 )
@@ -57,24 +62,51 @@ func (c *Codec) ReadWhole(ctx context.Context, bucket Getter, key string, entry 
 func (c *Codec) unpack(ctx context.Context, tail *Tail, position int64, data []byte) error {
 	end := position + int64(len(data))
 	rest := data[int64(len(data))-(tail.storedPosition(end)-tail.storedPosition(position)):]
+	if tail.HasColumns && int64(len(data)) > tail.ChunkBytes {
+		return c.unpackInParallel(ctx, tail, position, data, bytes.Clone(rest))
+	}
 	for index := position / tail.ChunkBytes; len(rest) > 0; index++ {
 		plain, stored := tail.chunk(index)
-		chunk := data[plain.position-position:][:plain.size]
-		switch {
-		case stored.size < plain.size:
-			if err := c.decode(ctx, chunk, rest[:stored.size], stored.position); err != nil {
-				return err
-			}
-		case &chunk[0] != &rest[0]:
-			c.budget.Yield()
-			copy(chunk, rest)
-		}
-		if err := tail.verifyChunk(c.budget, index, chunk, stored.position); err != nil {
+		if err := c.unpackChunk(ctx, tail, index, data[plain.position-position:], rest); err != nil {
 			return err
 		}
 		rest = rest[stored.size:]
 	}
 	return nil
+}
+
+// unpackInParallel is for columns, which take several times as long as zstd. stored must not overlap data.
+func (c *Codec) unpackInParallel(ctx context.Context, tail *Tail, position int64, data, stored []byte) error {
+	var group errgroup.Group
+	group.SetLimit(runtime.GOMAXPROCS(0))
+	first := position / tail.ChunkBytes
+	errs := make([]error, chunks(int64(len(data)), tail.ChunkBytes))
+	for i := range errs {
+		plain, at := tail.chunk(first + int64(i))
+		group.Go(func() error {
+			errs[i] = c.unpackChunk(ctx, tail, first+int64(i), data[plain.position-position:],
+				stored[at.position-tail.storedPosition(position):])
+			return nil
+		})
+	}
+	_ = group.Wait() // errs gives the first damaged chunk, whichever is found first
+	return cmp.Or(errs...)
+}
+
+// unpackChunk decompresses and verifies the chunk at the start of src into the start of dst.
+func (c *Codec) unpackChunk(ctx context.Context, tail *Tail, index int64, dst, src []byte) error {
+	plain, stored := tail.chunk(index)
+	chunk := dst[:plain.size]
+	switch {
+	case stored.size < plain.size:
+		if err := c.decode(ctx, chunk, src[:stored.size], stored.position); err != nil {
+			return err
+		}
+	case &chunk[0] != &src[0]:
+		c.budget.Yield()
+		copy(chunk, src)
+	}
+	return tail.verifyChunk(c.budget, index, chunk, stored.position)
 }
 
 // Data returns a reader of an object's unpacked data, which is not safe for concurrent use. For a packed object, the

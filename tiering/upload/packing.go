@@ -74,7 +74,11 @@ func (p *packing) hints(job Job, nextSealed int64) pack.Hints {
 		timeout = behindAfter
 	}
 	i := slices.IndexFunc(p.waiting, func(r waitingRange) bool { return r.end >= job.EndOffset })
-	return pack.Hints{Behind: i >= 0 && time.Since(p.waiting[i].since) > timeout, Incompressible: p.incompressible}
+	hints := pack.Hints{Incompressible: p.incompressible}
+	if i >= 0 {
+		hints.Behind, hints.Hurried = time.Since(p.waiting[i].since) > timeout, p.waiting[i].since.Add(timeout/2)
+	}
+	return hints
 }
 
 // prepare packs an object if appropriate and sets its put options. If packing is skipped, it records the offsets for

@@ -26,13 +26,13 @@ func packCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "pack TOPIC",
 		Short: "Compress the existing remote segments of a topic",
-		Long: "Estimate the saving from samples, and then rewrite the topic's plain objects as packed ones. Clients\n" +
-			"get the same records. The leaders do the work in the background; if you interrupt the command, they\n" +
-			"continue. Running it again skips the objects that are packed.",
+		Long: "Estimate the saving from samples, and then rewrite the topic's objects with the codec that\n" +
+			"firn.remote.pack selects. Clients get the same bytes. The leaders do the work in the background; if you\n" +
+			"interrupt the command, they continue. Running it again skips the objects that are done.",
 		Args: cli.Takes(cobra.ExactArgs(1)),
 	}
 	server := cli.AddHTTPFlag(cmd)
-	dryRun := cmd.Flags().Bool("dry-run", false, "only show the estimated saving")
+	dryRun := cmd.Flags().Bool("dry-run", false, "only show the estimated saving and cost")
 	stop := cmd.Flags().Bool("stop", false, "stop packing the topic")
 	var rate cli.BytesFlag
 	cmd.Flags().Var(&rate, "rate", "bytes that each broker may read per second, such as 50MiB; 0 is unlimited")
@@ -72,8 +72,25 @@ func packCommand() *cobra.Command {
 
 func describeEstimate(e *view.PackEstimate) string {
 	saved := e.Bytes - e.PackedBytes
-	return fmt.Sprintf("%s: %s with %s; packing saves about %s (%d%%)", e.Topic, human.Count(int(e.Objects), "object"),
+	text := fmt.Sprintf("%s: %s with %s; packing saves about %s (%d%%)", e.Topic, human.Count(int(e.Objects), "object"),
 		human.Bytes(e.Bytes), human.Bytes(saved), 100*saved/max(e.Bytes, 1))
+	if e.ReadBytes > 0 {
+		text += fmt.Sprintf("\nIt reads about %s from the bucket, and writes %s.", human.Bytes(e.ReadBytes),
+			human.Bytes(max(e.ReadBytes-saved, 0)))
+	}
+	if e.ReadBytes > 0 && e.Currency != "" {
+		text += fmt.Sprintf(" Its requests cost %s once, and it saves %s a month.", cli.Money(e.Cost, e.Currency),
+			cli.Money(e.MonthlySaving, e.Currency))
+	}
+	if e.Advice != nil {
+		text += "\n" + describeAdvice(e.Topic, e.Advice)
+	}
+	return text
+}
+
+func describeAdvice(topic string, a *view.PackAdvice) string {
+	return fmt.Sprintf("Producers compress with %s. New objects would be about %.0f%% smaller after `firn topic alter %s -c %s`.",
+		a.Codec, 100*a.Saving, topic, a.Setting)
 }
 
 func (r *packResult) WriteText(w io.Writer) (err error) {

@@ -36,6 +36,7 @@ type topicUsage struct {
 	Estimated bool                `json:"estimated"`
 	Prices    *view.Prices        `json:"prices"`
 	Silent    []int32             `json:"silent"`
+	Advice    *view.PackAdvice    `json:"advice"`
 }
 
 // saving is view.Saving with the retention as a JSON number.
@@ -51,7 +52,7 @@ func usageCommand() *cobra.Command {
 		Use:   "usage [TOPIC]",
 		Short: "Show the size and cost of tiered topics",
 		Long: "Show the size of each tiered topic in the bucket and on its leaders' disks. With a topic, also show its\n" +
-			"remote segments by month, and what a shorter retention would save.\n\n" +
+			"remote segments by month, and what a shorter retention or another compression would save.\n\n" +
 			"Costs appear if the brokers have firn.console.prices. They are for a month at the current size and\n" +
 			"at the upload rate of the last hour. The total is the whole bill: storage, all requests and\n" +
 			"minimum storage times.",
@@ -72,8 +73,22 @@ func usageCommand() *cobra.Command {
 			for _, one := range h.Savings {
 				usage.Savings = append(usage.Savings, saving(one))
 			}
+			usage.Advice = readAdvice(cmd, server, &h.Summary)
 			return usage, nil
 		})
+}
+
+// readAdvice is optional, because it needs the bucket and the right to read the topic.
+func readAdvice(cmd *cobra.Command, server *cli.HTTPFlag, topic *view.HistoryRow) *view.PackAdvice {
+	var estimate view.PackEstimate
+	if topic.Use.Objects == 0 {
+		return nil
+	}
+	path := view.PathPack + "/" + url.PathEscape(topic.Name) + "/estimate?advice=only"
+	if err := server.Get(cmd.Context(), path, &estimate); err != nil {
+		fmt.Fprintf(cmd.ErrOrStderr(), "note: the producers' compression was not checked: %v\n", err)
+	}
+	return estimate.Advice
 }
 
 func readUsage(ctx context.Context, server *cli.HTTPFlag) (*clusterUsage, error) {
@@ -173,6 +188,9 @@ func (u *topicUsage) WriteText(w io.Writer) error {
 	const dayMs = 24 * 60 * 60 * 1000
 	if err := writeUsage(w, u.Prices, u.Silent, u.Summary); err != nil || len(u.Months) == 0 {
 		return err
+	}
+	if u.Advice != nil {
+		fmt.Fprintln(w, describeAdvice(u.Summary.Name, u.Advice))
 	}
 	if u.Estimated {
 		fmt.Fprintln(w, "note: the figures below are estimates, because the history is long")

@@ -1,0 +1,88 @@
+package repack
+
+import (
+	"context"
+	"fmt"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/firnlog/firn/broker/record"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/image"
+	"github.com/firnlog/firn/tiering/objectstore"
+	"github.com/firnlog/firn/tiering/segment"
+)
+
+// advicePartitions is the number of partitions whose newest object is sampled. Older objects are not read, because that
+// can move them into a dearer storage class.
+const advicePartitions = 4
+
+// Advice compares new objects of a topic with what they would be if the broker recompressed batches with LZ4. Columns
+// cannot look into batches that are compressed with zstd or gzip.
+type Advice struct {
+	Codec               record.Codec // zstd or gzip; None if the samples have neither
+	Bytes, RecodedBytes int64        // the stored size of the samples, as they are and recompressed
+}
+
+// Advise samples the newest objects of a topic that uses columns. It works on any node.
+func (r *Repacker) Advise(ctx context.Context, topic *image.Topic) (sum Advice, err error) {
+	if !r.options.Packer.InColumns(topic.ID) {
+		return sum, nil
+	}
+	var found [advicePartitions]Advice
+	group, ctx := errgroup.WithContext(objectstore.WithFlow(ctx, flow{}))
+	taken := 0
+	for number, partition := range topic.Partitions {
+		if partition.Tier == nil || partition.Tier.Bytes == 0 || taken == len(found) {
+			continue
+		}
+		result := &found[taken]
+		taken++
+		group.Go(func() error {
+			s, err := r.read(ctx, kafka.TopicIDPartition{ID: topic.ID, Partition: int32(number)}, newest)
+			if err == nil {
+				*result, err = r.recode(ctx, s.chunk)
+			}
+			return err
+		})
+	}
+	if err := group.Wait(); err != nil {
+		return Advice{}, fmt.Errorf("sample the newest objects of topic %s: %w", topic.Name, err)
+	}
+	for _, one := range found {
+		sum = Advice{max(sum.Codec, one.Codec), sum.Bytes + one.Bytes, sum.RecodedBytes + one.RecodedBytes}
+	}
+	return sum, nil
+}
+
+// recode measures the whole batches at the start of a chunk, up to the size of a chunk after recompression.
+func (r *Repacker) recode(ctx context.Context, chunk []byte) (advice Advice, err error) {
+	var recoded []byte
+	it := record.Iterator{MaxDecompressed: 4 * segment.DefaultChunkBytes}
+	size := 0
+	for size < len(chunk) {
+		r.options.Heavy.Yield()
+		batch, _, err := record.Next(chunk[size:])
+		if err != nil {
+			break // the chunk cuts this batch
+		}
+		stored, codec := batch, record.None
+		if (batch.Codec() == record.Zstd || batch.Codec() == record.Gzip) && it.Reset(batch) == nil {
+			stored, codec = it.InLZ4(), batch.Codec()
+		}
+		if len(recoded)+len(stored) > segment.DefaultChunkBytes {
+			break
+		}
+		recoded, size, advice.Codec = append(recoded, stored...), size+len(batch), max(advice.Codec, codec)
+	}
+	if size == 0 {
+		return advice, nil
+	}
+	before, err := r.codec.StoredSize(ctx, chunk[:size], true)
+	after := before
+	if err == nil && advice.Codec != record.None {
+		after, err = r.codec.StoredSize(ctx, recoded, true)
+	}
+	advice.Bytes, advice.RecodedBytes = int64(before), int64(after)
+	return advice, err
+}
