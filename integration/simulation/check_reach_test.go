@@ -155,6 +155,7 @@ func rarePaths() []rarePath {
 		{name: undoneWithAborted},
 		{name: packedByOperator},
 		{name: packedByChecker},
+		{name: packedInColumns},
 		{name: "a pinned topic was read from the bucket"},
 		{name: "a broker joined"},
 		{name: "the quorum was recovered"},

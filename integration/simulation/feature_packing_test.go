@@ -15,15 +15,17 @@ import (
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/internal/settings"
+	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/tiering/segment"
 )
 
 const (
 	packedByOperator = "firn tier pack rewrote an object"
 	packedByChecker  = "packing left a partition's batches unchanged"
+	packedInColumns  = "an object was stored in columns"
 )
 
-// packing turns packing off and on for topics, so that plain and packed objects mix.
+// packing turns packing off and on for topics, so that plain and packed objects mix. Most topics use columns.
 func packing(a *actor) {
 	a.vary(func(random *rand.Rand) []string { return []string{setting(settings.RemotePack, random.IntN(2) == 0)} })
 }
@@ -175,6 +177,9 @@ func (a *actor) readIfPacked(p sampled, below int64) (logCopy, error) {
 		for entry, err := range tree.Segments(a.ended, tree.VisibleStart, below) {
 			if err != nil {
 				return logCopy{}, err
+			}
+			if entry.Flags&command.HasColumns != 0 {
+				a.reach(packedInColumns, 1)
 			}
 			if entry.IsPacked() || entry.DataBytes == 0 {
 				continue
