@@ -18,6 +18,7 @@ import (
 	"github.com/firnlog/firn/cmd/firn/importer"
 	"github.com/firnlog/firn/integration/machine"
 	"github.com/firnlog/firn/integration/testbed"
+	"github.com/firnlog/firn/internal/kafka"
 )
 
 // run writes numbered records of 1,000 bytes.
@@ -28,7 +29,7 @@ type run struct {
 	room     int64 // at the start
 	attempts int
 	notes    []string
-	ends     map[int32]int64
+	ends     map[kafka.TopicPartition]int64
 }
 
 func (s *site) write(r *run) error {
@@ -40,13 +41,14 @@ func (s *site) write(r *run) error {
 	target, err := importer.FindTarget(client, options)
 	client.Close()
 	s.Must(err)
-	return target.Write(s.context(), "test", func(text string) { r.notes = append(r.notes, text) }, r.attempt)
+	return importer.Write(s.context(), []importer.Stream{{Target: target, Name: "test"}},
+		func(text string) { r.notes = append(r.notes, text) }, r.attempt)
 }
 
 func (r *run) attempt(w *importer.Writer) error {
 	r.attempts, r.room = r.attempts+1, w.Room()
-	next, _ := strconv.Atoi(w.State)
-	if err := w.Commit(strconv.Itoa(next), false); err != nil {
+	next, _ := strconv.Atoi(w.Positions[0].State)
+	if err := w.Commit([]string{strconv.Itoa(next)}, false); err != nil {
 		return err
 	}
 	for ; next < r.count; next++ {
@@ -55,9 +57,9 @@ func (r *run) attempt(w *importer.Writer) error {
 			happen()
 		}
 		record := kgo.Record{Topic: "t", Key: fmt.Append(nil, next), Value: make([]byte, 1000)}
-		err := w.Produce([]kgo.Record{record}, func() {})
+		err := w.Produce([]kgo.Record{record}, func(int) int { return 0 }, func() {})
 		if done := next+1 == r.count; err == nil && (done || (next+1)%r.perCommit == 0 || w.Room() <= 0) {
-			err = w.Commit(strconv.Itoa(next+1), done)
+			err = w.Commit([]string{strconv.Itoa(next + 1)}, done)
 		}
 		if err != nil {
 			return err
@@ -74,7 +76,7 @@ func (s *site) expectWritten(r *run) {
 		keys = append(keys, strconv.Itoa(n))
 	}
 	records := s.expectNumbers(keys)
-	s.Equal("ends", r.ends, map[int32]int64{0: records[len(records)-1].Offset + 1})
+	s.Equal("ends", r.ends, map[kafka.TopicPartition]int64{{Topic: "t"}: records[len(records)-1].Offset + 1})
 }
 
 func (s *site) expectError(err error, words ...string) {

@@ -323,9 +323,11 @@ var imports = []importRow{
 			"tiering/checkpoint tiering/bulk tiering/objectstore tiering/objectstore/open",
 		never: pebbleAndRaft + " " + buckets,
 	},
+	{packages: "cmd/firn/scan", may: "broker/record/... table/source table/spill"},
 	{
 		packages: "cmd/firn/consume",
-		may:      "cmd/firn/cli cmd/firn/reader admin/view broker/record/selector tiering/bulk tiering/objectstore tiering/objectstore/open",
+		may: "cmd/firn/cli cmd/firn/reader cmd/firn/scan admin/view broker/record/selector table/source " +
+			"tiering/bulk tiering/objectstore tiering/objectstore/open",
 		testsMay: ". metastore/command", // they read what a node has uploaded
 		never:    pebbleAndRaft + " " + buckets,
 	},
@@ -344,7 +346,7 @@ var imports = []importRow{
 	{
 		packages: "cmd/firn/replay",
 		may: "broker/record/... table/source cmd/firn/cli cmd/firn/reader cmd/firn/importer " +
-			"cmd/firn/group cmd/firn/produce cmd/firn/topic table/spill",
+			"cmd/firn/group cmd/firn/produce cmd/firn/topic cmd/firn/scan",
 		testsMay: ". firntest cmd/firn/schemas cmd/firn/consume cmd/firn/export",
 	},
 	{packages: "cmd/firn/reassign", may: "cmd/firn/cli cluster/balance/..."},

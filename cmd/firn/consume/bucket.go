@@ -48,8 +48,9 @@ func (b *bucketFlags) addFlags(cmd *cobra.Command) {
 func (b *bucketFlags) wanted() bool { return b.store != "" }
 
 // check validates the flags and returns the topic arguments. Because the value of --from-bucket is optional, pflag
-// treats the URL in `--from-bucket URL` as an argument; check moves it from args to b.store.
-func (b *bucketFlags) check(changed func(name string) bool, args []string) (topics []string, err error) {
+// treats the URL in `--from-bucket URL` as an argument; check moves it from args to b.store. several allows
+// more than one topic.
+func (b *bucketFlags) check(changed func(name string) bool, args []string, several bool) (topics []string, err error) {
 	if !changed("from-bucket") {
 		for _, name := range []string{"no-broker", "cluster", "lease", "resume", "http"} {
 			if changed(name) {
@@ -75,8 +76,8 @@ func (b *bucketFlags) check(changed func(name string) bool, args []string) (topi
 	switch {
 	case b.store == "":
 		return nil, errors.New("--from-bucket is empty: specify the URL of the object store, or the flag without a value")
-	case len(args) != 1:
-		return nil, fmt.Errorf("--from-bucket reads one topic, not %d", len(args))
+	case len(args) == 0 || len(args) > 1 && !several:
+		return nil, fmt.Errorf("--from-bucket reads one topic, not %d, unless you add --in-order", len(args))
 	case b.lease <= 0:
 		return nil, errors.New("--lease must be positive")
 	case b.cluster != "" && !b.noBroker:
@@ -89,13 +90,18 @@ func (b *bucketFlags) check(changed func(name string) bool, args []string) (topi
 	return args, nil
 }
 
+// catchBrokenPipe catches SIGPIPE (as with `| head`), so that the write fails and pins are released before the process
+// exits.
+func catchBrokenPipe() (stop func()) {
+	broken := make(chan os.Signal, 1)
+	signal.Notify(broken, syscall.SIGPIPE)
+	return func() { signal.Stop(broken) }
+}
+
 // runFromBucket prints one topic's records directly from the bucket.
 func (c *Request) runFromBucket(cmd *cobra.Command, output records.Output) (err error) {
 	ctx, notes := cmd.Context(), cmd.ErrOrStderr()
-	// Catch SIGPIPE (as with `| head`), so that the write fails and the pin is released before the process exits.
-	broken := make(chan os.Signal, 1)
-	signal.Notify(broken, syscall.SIGPIPE)
-	defer signal.Stop(broken)
+	defer catchBrokenPipe()()
 	marks, err := openBookmark(c.bucket.resume)
 	if err == nil {
 		marks.evaluator, err = c.query.evaluator, marks.setWindow(c.filter.Window)

@@ -28,6 +28,8 @@ type Request struct {
 	Isolation     cli.IsolationFlag
 	control       bool
 	rack          string
+	inOrder       bool
+	scratchDir    string
 	filters       reader.FilterFlags
 
 	format     string
@@ -70,7 +72,7 @@ func Command() *cobra.Command {
 			"skipped. If the command is killed or a commit fails, the next member prints the uncommitted records\n" +
 			"again.\n\n" +
 			shareHelp +
-			newestHelp + windowHelp + whereHelp +
+			orderHelp + newestHelp + windowHelp + whereHelp +
 			"With --from-bucket, read remote segments directly from the object store, in parallel. A broker is\n" +
 			"contacted only to pin the objects, over --http, which keeps them until the command exits. With\n" +
 			"--no-broker, no broker is contacted.\n\n" +
@@ -90,6 +92,7 @@ func Command() *cobra.Command {
 			"  firn consume flights -f json --filter-key ^N14\n" +
 			"  firn consume flights --where 'from == \"JFK\" && departure_delay_min > 60' --count\n" +
 			"  firn consume flights --key N14228 --fields record.time,from,to -f csv\n" +
+			"  firn consume orders payments --where 'customer_id == 42' --in-order\n" +
 			"  firn consume orders --decode | jq .total\n" +
 			"  firn consume flights weather --group billing --follow\n" +
 			"  firn consume jobs --share workers --follow\n" +
@@ -117,12 +120,7 @@ func Command() *cobra.Command {
 		if request.Follow {
 			brokers.UnreachableTimeout = 0 // --follow waits indefinitely for the cluster
 		}
-		if request.bucket.wanted() {
-			err = request.runFromBucket(cmd, output)
-		} else {
-			err = request.run(cmd, brokers, output)
-		}
-		return cmp.Or(request.query.finish(cmd, err), request.decoder.result())
+		return cmp.Or(request.query.finish(cmd, request.run(cmd, brokers, output)), request.decoder.result())
 	}
 	cli.CompleteFlag(cmd, "offset", "start", "end", "-10", "@-1h", "@-1d")
 	return cli.FinishStreaming(cmd, &request.format, FormatCSV)
@@ -138,6 +136,8 @@ func (c *Request) addReadingFlags(flags *pflag.FlagSet) {
 	flags.BoolVarP(&c.Follow, "follow", "F", false, "keep waiting for new records at the end")
 	c.Isolation.AddFlag(flags)
 	flags.BoolVar(&c.control, "print-control-records", false, "also print transaction markers")
+	flags.BoolVar(&c.inOrder, "in-order", false, "merge the partitions of all topics by timestamp")
+	flags.StringVar(&c.scratchDir, "scratch", "", "in-order: `DIR` for temporary files (default $TMPDIR)")
 	flags.StringVar(&c.rack, "rack", "", "fetch from replicas in this rack, if there are any")
 }
 
@@ -172,8 +172,8 @@ func (c *Request) writeSchema(w io.Writer) error {
 
 // check validates the flags without contacting the cluster, and returns the record formatter.
 func (c *Request) check(cmd *cobra.Command, args []string) (records.Output, error) {
-	args, err := c.bucket.check(cmd.Flags().Changed, args)
-	if err != nil {
+	args, err := c.bucket.check(cmd.Flags().Changed, args, c.inOrder)
+	if err = cmp.Or(err, c.checkOrder(cmd.Flags().Changed)); err != nil {
 		return nil, err
 	}
 	if c.Choice, err = newTopicChoice(args, c.regex); err != nil {

@@ -27,10 +27,14 @@ const idleProbe = time.Second
 const FetchMaxWait = time.Second
 
 func (c *Request) run(cmd *cobra.Command, brokers *cli.BrokerFlag, output records.Output) error {
-	if c.share != "" {
+	switch {
+	case c.inOrder:
+		return c.runInOrder(cmd, brokers, output)
+	case c.bucket.wanted():
+		return c.runFromBucket(cmd, output)
+	case c.share != "":
 		return c.runAsShareMember(cmd, brokers, output)
-	}
-	if c.group != "" {
+	case c.group != "":
 		return c.runAsMember(cmd, brokers, output)
 	}
 	admin, err := brokers.Connect(cmd.Context())

@@ -143,6 +143,11 @@ func (q *queryFlags) choose(d *decoder, record *kgo.Record) (*kgo.Record, error)
 	if matches, err := q.selector.Match(record); !matches {
 		return nil, err
 	}
+	return q.form(d, record)
+}
+
+// form returns the form in which to print a selected record.
+func (q *queryFlags) form(d *decoder, record *kgo.Record) (*kgo.Record, error) {
 	if !q.dumps {
 		record = q.selector.View(record)
 	}

@@ -44,18 +44,13 @@ type ledger struct {
 // partitions.
 func (l *ledger) stateGroup(part int) string { return fmt.Sprintf("%s-%d", l.group, part) }
 
-// takeOver connects a producer whose transactional id is also the name of its only group, and reads the position there.
-func (j *job) takeOver(ctx context.Context, name string) (*producer, *ledger, error) {
-	p, err := j.connect(ctx, name)
+// readStable reads a version 1 position. Its earlier producer must be fenced.
+func (p *producer) readStable(group string) (*ledger, error) {
+	ledgers, err := p.readLedgers(kadm.RequireStable(p.client.Ctx), []string{group}, singleVersion)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	ledgers, err := p.readLedgers(kadm.RequireStable(p.client.Ctx), []string{name}, singleVersion)
-	if err != nil {
-		p.close()
-		return nil, nil, err
-	}
-	return p, ledgers[0], nil
+	return ledgers[0], nil
 }
 
 // readLedgers returns a ledger for each group. Their positions must have the given version.

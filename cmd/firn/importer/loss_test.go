@@ -245,7 +245,8 @@ func TestALeaderBelowTheEpochOfAMarkIsNoLossUnlessTheTopicWasRecreated(t *testin
 
 	topics, err := s.admin.ListTopics(t.Context(), "t")
 	s.must(err)
-	p := &producer{client: &cli.Session{Client: s.client, Admin: s.admin, Ctx: t.Context()}, topic: "t", topicID: topics["t"].ID}
+	client := &cli.Session{Client: s.client, Admin: s.admin, Ctx: t.Context()}
+	p := &producer{connection: &connection{client: client}, topic: "t", topicID: topics["t"].ID}
 	l := &ledger{marks: later, sent: []mark{later[0]}}
 	if _, err := p.newAudit().findLoss(l, 1); !kerr.IsRetriable(err) {
 		t.Errorf("the comparison is not repeated: %v", err)

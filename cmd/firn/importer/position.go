@@ -33,7 +33,7 @@ type position struct {
 	// number of chunks stored in additional consumer groups.
 	State     string `json:"state,omitempty"`
 	MoreState int    `json:"more_state,omitempty"`
-	From      string `json:"from,omitempty"` // see Writer.Source
+	From      string `json:"from,omitempty"` // see Stream.Source
 	// The remaining fields are those of a page.
 	Owner  string `json:"owner,omitempty"`
 	Layout layout `json:"layout,omitempty"`

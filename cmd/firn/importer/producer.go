@@ -40,12 +40,20 @@ type identity struct {
 	epoch int16
 }
 
-// producer writes transactions of records and positions. One without a transactional id only reads positions.
+// producer writes transactions of records and positions to a topic. One without a transactional id only reads
+// positions.
 type producer struct {
+	*connection
+	topic   string
+	topicID kadm.TopicID
+	spans   batchSpans
+	written marks // offset ranges of the records that the next commit builds on
+}
+
+// connection is a client with its open transaction, which the producers of several topics can share.
+type connection struct {
 	identity
 	client    *cli.Session
-	topic     string
-	topicID   kadm.TopicID
 	timeout   time.Duration
 	recovery  *recovery
 	returned  time.Time                 // when wait last returned
@@ -60,21 +68,26 @@ type producer struct {
 	broken    error                 // why the open transaction cannot be committed
 	producing bool                  // kgo has a transaction open
 	window    window
-	spans     batchSpans
-	written   marks // offset ranges of the records that the next commit builds on
+}
+
+func (c *connection) producerOf(topic *target) *producer {
+	return &producer{
+		connection: c, topic: topic.name, topicID: topic.id, spans: newBatchSpans(topic.partitions, topic.expiry.segmentMs),
+	}
 }
 
 // connect creates a client. If name is not empty, it initializes that transactional id, which fences its earlier
 // producer and aborts any transaction that it has left. After an outage it fails instead if that is another run's.
-func (j *job) connect(ctx context.Context, name string) (*producer, error) {
-	p := &producer{topic: j.topic.name, topicID: j.topic.id, identity: identity{name: name}, timeout: j.sending.Timeout,
-		recovery: j.recovery, window: window{size: firstWindow},
-		spans: newBatchSpans(j.topic.partitions, j.topic.expiry.segmentMs)}
+func (j *job) connect(ctx context.Context, name string, overrides ...kgo.Opt) (*producer, error) {
+	p := (&connection{
+		identity: identity{name: name}, timeout: j.sending.Timeout, recovery: j.recovery, window: window{size: firstWindow},
+	}).producerOf(&j.topic)
 	var options []kgo.Opt
 	if name != "" {
 		options = append(slices.Clip(j.clientOptions), kgo.ProducerBatchMaxBytes(j.topic.batchBytes),
 			kgo.TransactionalID(name), kgo.ConcurrentTransactionsBackoff(firstPause),
 			kgo.TransactionTimeout(j.recovery.transactionTimeout))
+		options = append(options, overrides...)
 	}
 	versions := kversion.Stable()
 	versions.SetMaxKeyVersion(kmsg.TxnOffsetCommit.Int16(), explicitVersion)
@@ -145,9 +158,20 @@ func (p *producer) initialize(last identity) (taken identity, err error) {
 	return taken, err
 }
 
+// outlet is where records go: the producer of their topic, and the ledger that gets their offsets unless it is nil.
+type outlet struct {
+	producer *producer
+	ledger   *ledger
+}
+
 // produce adds records to the transaction, and their offsets to l unless that is nil. It calls done once all are
 // acknowledged, so that their memory can be reused.
 func (p *producer) produce(l *ledger, batch []kgo.Record, done func()) error {
+	return p.spread([]outlet{{p, l}}, func(int) int { return 0 }, batch, done)
+}
+
+// spread is like produce, and sends the record batch[i] through outlets[of(i)], which must share p's connection.
+func (p *producer) spread(outlets []outlet, of func(i int) int, batch []kgo.Record, done func()) error {
 	if len(batch) == 0 {
 		done()
 		return nil
@@ -161,32 +185,42 @@ func (p *producer) produce(l *ledger, batch []kgo.Record, done func()) error {
 		}
 		var bytes int64
 		for i := range batch {
-			bytes += records.Size(&batch[i])
+			size := records.Size(&batch[i])
+			bytes += size
+			outlets[of(i)].producer.spans.credit += size
 		}
 		p.window.add(max(bytes, int64(len(batch))), time.Now())
-		p.spans.credit += bytes
 		left := len(batch) // needs no lock: kgo calls one promise at a time
-		promise := func(record *kgo.Record, err error) {
-			if err != nil {
-				p.failure.CompareAndSwap(nil, new(err))
-				return
-			}
-			if l != nil {
-				l.noteSent(record)
-			}
-			if left--; left == 0 {
-				p.alive()
-				done()
+		promises := make([]func(*kgo.Record, error), len(outlets))
+		for n, to := range outlets {
+			promises[n] = func(record *kgo.Record, err error) {
+				if err != nil {
+					p.failure.CompareAndSwap(nil, new(err))
+					return
+				}
+				if to.ledger != nil {
+					to.ledger.noteSent(record)
+				}
+				if left--; left == 0 {
+					p.alive()
+					done()
+				}
 			}
 		}
 		for i := range batch {
-			if p.spans.add(&batch[i]) {
+			n := of(i)
+			if outlets[n].producer.spans.add(&batch[i]) {
 				if err := cmp.Or(p.client.Flush(p.client.Ctx), p.failed()); err != nil {
 					return err
 				}
 				p.alive()
+				for other, to := range outlets {
+					if other != n {
+						to.producer.spans.restart()
+					}
+				}
 			}
-			p.client.Produce(p.client.Ctx, &batch[i], promise)
+			p.client.Produce(p.client.Ctx, &batch[i], promises[n])
 		}
 		return p.failed()
 	})
@@ -228,31 +262,57 @@ func (p *producer) failed() error {
 // commit commits the open transaction together with the next position of each ledger. If last is true, it also waits
 // until consumers can read the records.
 func (p *producer) commit(ledgers []*ledger, last bool) error {
+	if len(ledgers) == 0 {
+		return p.commitShares(nil, last)
+	}
+	return p.commitShares([]share{{p, ledgers}}, last)
+}
+
+// share is the part of a transaction that belongs to one producer of its connection. It has at least one ledger.
+type share struct {
+	*producer
+	ledgers []*ledger
+}
+
+// stage adds the next positions to the transaction, whose records must be acknowledged.
+func (s share) stage() error {
+	err := s.ask("find the records in the log", func() error { return cmp.Or(s.markSent(s.ledgers), s.checkMarks()) })
+	if err != nil {
+		return err
+	}
+	return s.writePositions(s.identity, s.ledgers)
+}
+
+// settle notes that the transaction is committed.
+func (s share) settle() {
+	for _, l := range s.ledgers {
+		// A Writer that only repeats its state may still be unable to produce.
+		repeated := !s.producing && l.next.State != "" && l.next.State == l.committed.State
+		s.recovery.progressed = s.recovery.progressed || !repeated
+		l.committed, l.marks, l.sent = l.next, l.nextMarks, nil
+		s.written = s.written.join(l.marks)
+	}
+}
+
+func (p *producer) commitShares(shares []share, last bool) error {
 	ctx := p.client.Ctx
 	err := p.flush()
 	p.window.endRound(time.Now(), p.recovery.throttle.end())
-	if err == nil && len(ledgers) > 0 {
-		err = p.ask("find the records in the log", func() error { return cmp.Or(p.markSent(ledgers), p.checkMarks()) })
-	}
-	if err == nil {
-		err = p.writePositions(p.identity, ledgers)
+	for i := 0; i < len(shares) && err == nil; i++ {
+		err = shares[i].stage()
 	}
 	switch {
 	case err != nil:
 	case p.producing:
 		err = p.wait("commit", func() error { return p.client.EndTransaction(ctx, kgo.TryCommit) })
-	case len(ledgers) > 0: // the transaction has only offsets, so kgo is unaware of it and cannot end it
+	case len(shares) > 0: // the transaction has only offsets, so kgo is unaware of it and cannot end it
 		err = p.ask("commit", func() error { return p.end(ctx, p.identity, kgo.TryCommit) })
 	}
 	if p.broken = err; err != nil {
 		return err
 	}
-	for _, l := range ledgers {
-		// A Writer that only repeats its state may still be unable to produce.
-		repeated := !p.producing && l.next.State != "" && l.next.State == l.committed.State
-		p.recovery.progressed = p.recovery.progressed || !repeated
-		l.committed, l.marks, l.sent = l.next, l.nextMarks, nil
-		p.written = p.written.join(l.marks)
+	for _, s := range shares {
+		s.settle()
 	}
 	if p.producing = false; last {
 		// EndTxn returns before the commit is visible to consumers, but a repeated EndTxn succeeds only once it is. Repeat

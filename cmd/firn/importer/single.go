@@ -80,11 +80,15 @@ func (in *input) placeSingle(l ledger) {
 // finishSingle imports the rest of a file under its version 1 position and that position's transactional id, which
 // fences the run that began it.
 func (j *job) finishSingle(ctx context.Context, in *input) error {
-	p, l, err := j.takeOver(ctx, in.page.group)
+	p, err := j.connect(ctx, in.page.group)
 	if err != nil {
 		return err
 	}
 	defer p.close()
+	l, err := p.readStable(in.page.group)
+	if err != nil {
+		return err
+	}
 	in.placeSingle(*l)
 	if err := j.checkLosses(p, []*page{in.page}); err != nil {
 		return err

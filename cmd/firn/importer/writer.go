@@ -1,6 +1,7 @@
 package importer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/firnlog/firn/cmd/firn/cli"
 	"github.com/firnlog/firn/cmd/firn/produce"
+	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/records"
 	"github.com/firnlog/firn/internal/retry"
 )
@@ -51,7 +53,6 @@ func FindTarget(client *cli.Session, o TargetOptions) (_ *Target, err error) {
 	if err != nil {
 		return nil, err
 	}
-	j.clientOptions = append(j.clientOptions, kgo.MaxBufferedBytes(max(writerBufferBytes, int(j.topic.batchBytes))))
 	return &Target{TopicRules: j.topic.TopicRules, ID: j.topic.id, Partitions: j.topic.partitions, job: j}, nil
 }
 
@@ -62,69 +63,100 @@ func (t *Target) ExpiryNotes(created bool) []string { return t.job.topic.expiry.
 // CheckBatch returns an error if a record is too large for a batch of the target topic.
 func (t *Target) CheckBatch(record *kgo.Record) error { return t.job.topic.checkBatch(record) }
 
-// Writer writes records in transactions. Each commit also stores a caller-defined state, from which a later run can
-// resume.
+// Stream is a sequence of records into a target, with a position of its own under Name.
+type Stream struct {
+	Target *Target
+	Name   string
+	Source string // the id of the topic that the records are copied from, which is stored for the receipts of erasures
+}
+
+// Writer writes the records of one or more streams in transactions. Each commit also stores a caller-defined state for
+// each stream, from which a later run can resume.
 type Writer struct {
-	Group string // consumer group that stores the position; also the transactional id
+	Positions []*Position // one for each stream
+
+	producer *producer
+	outlets  []outlet
+}
+
+// Position is the stored progress of a stream.
+type Position struct {
+	Group string // consumer group that stores it; that of the first stream is also the transactional id
 	State string // the state that an earlier run committed last, or ""
 	// Lost is true if the topic has lost all records of earlier runs. State still describes those records as written.
 	Lost bool
 	// MayRepeat is true if a restore has kept records that State does not account for, so resuming may write duplicates.
 	// The records could also be another producer's.
 	MayRepeat bool
-	// Source is the id of the topic that the records are copied from. Commit stores it for the receipts of erasures.
-	Source string
 
-	producer *producer
-	ledger   *ledger
+	outlet
 }
 
-// Write calls attempt with a Writer that resumes from the position committed under name, and fences earlier writers of
-// that name. If attempt returns an error of the Writer that an outage can explain, Write calls note once for that
-// outage, and attempt again with a new Writer. A commit that has failed may have taken effect, so attempt must resume
-// from the Writer's State. Write gives up when --timeout passes without progress, or another run has taken over.
-func (t *Target) Write(ctx context.Context, name string, note func(string), attempt func(*Writer) error) error {
-	var commits int64
-	return t.job.retryOutages(ctx, note, func() error {
-		w, err := t.open(ctx, name)
+// Write calls attempt with a Writer that resumes from the positions of the streams, and fences earlier writers of the
+// first one. So a stream's name must determine the first stream, and the targets must differ only in their topics.
+//
+// If attempt returns an error of the Writer that an outage can explain, Write calls note once for that outage, and
+// attempt again with a new Writer. A commit that has failed may have taken effect, so attempt must resume from the new
+// positions. Write gives up when --timeout passes without progress, or another run has taken over.
+func Write(ctx context.Context, streams []Stream, note func(string), attempt func(*Writer) error) error {
+	j, commits := streams[0].Target.job, make([]int64, len(streams))
+	batchBytes, buffered := map[string]int32{}, writerBufferBytes
+	for _, s := range streams {
+		topic := &s.Target.job.topic
+		batchBytes[topic.name], buffered = topic.batchBytes, max(buffered, int(topic.batchBytes))
+	}
+	batchBytesOf := func(topic string) int32 { return cmp.Or(batchBytes[topic], j.topic.batchBytes) }
+	return j.retryOutages(ctx, note, func() error {
+		p, err := j.connect(ctx, namePrefix+streams[0].Name, kgo.MaxBufferedBytes(buffered),
+			kgo.ProducerBatchMaxBytesFn(batchBytesOf))
 		if err != nil {
 			return err
 		}
-		defer w.close()
-		if w.ledger.committed.row < commits {
-			return fmt.Errorf("group %s has lost the position that this run has committed, because it has expired, was "+
-				"deleted or was restored; the same command would send records again", w.Group)
+		defer p.close()
+		w := &Writer{producer: p}
+		for i, s := range streams {
+			at, err := s.open(p.connection)
+			if err != nil {
+				return err
+			}
+			if at.ledger.committed.row < commits[i] {
+				return fmt.Errorf("group %s has lost the position that this run has committed, because it has expired, was "+
+					"deleted or was restored; the same command would send records again", at.Group)
+			}
+			w.Positions, w.outlets = append(w.Positions, at), append(w.outlets, at.outlet)
 		}
 		err = attempt(w)
-		commits = w.ledger.committed.row
+		for i, at := range w.Positions {
+			commits[i] = at.ledger.committed.row
+		}
 		return err
 	})
 }
 
-// open returns a Writer that resumes from the position committed under name, and fences earlier writers of that name.
-// It fails if the topic has lost some, but not all, of their records.
-func (t *Target) open(ctx context.Context, name string) (*Writer, error) {
-	p, l, err := t.job.takeOver(ctx, namePrefix+name)
+// open reads the stream's position. It fails if the topic has lost some, but not all, of the records of earlier runs.
+func (s Stream) open(c *connection) (*Position, error) {
+	topic := &s.Target.job.topic
+	p := c.producerOf(topic)
+	l, err := p.readStable(namePrefix + s.Name)
 	if err != nil {
 		return nil, err
 	}
-	w := &Writer{Group: l.group, State: l.committed.State, producer: p, ledger: l}
-	err = p.ask("compare the position with the log", func() error { return w.checkPosition(&t.job.topic) })
-	if err != nil {
-		p.close()
+	at := &Position{Group: l.group, State: l.committed.State, outlet: outlet{p, l}}
+	if err := p.ask("compare the position with the log", func() error { return at.check(topic) }); err != nil {
 		return nil, err
 	}
 	l.next, p.written = l.committed, marks{}.join(l.marks)
-	return w, nil
+	l.next.From = s.Source
+	return at, nil
 }
 
-func (w *Writer) checkPosition(topic *target) error {
-	p, l := w.producer, w.ledger
+func (at *Position) check(topic *target) error {
+	p, l := at.producer, at.ledger
 	switch found, err := p.newAudit().findLoss(l, topic.partitions); {
 	case err != nil:
 		return err
 	case found.whole:
-		w.Lost, l.committed, l.marks = true, position{row: l.committed.row}, nil
+		at.Lost, l.committed, l.marks = true, position{row: l.committed.row}, nil
 	case found.cause != "":
 		return fmt.Errorf("%s. To send all records again, which repeats those that the topic has kept, run "+
 			"`firn group delete %s` and repeat this command. Otherwise use a new topic", found.cause, l.group)
@@ -133,22 +165,25 @@ func (w *Writer) checkPosition(topic *target) error {
 		return nil
 	}
 	restores, err := p.lastRestores(topic.restoredEpochs)
-	w.MayRepeat = !restores.precede(l.marks) && restores.keptMoreThan(l.marks)
+	at.MayRepeat = !restores.precede(l.marks) && restores.keptMoreThan(l.marks)
 	return err
 }
 
 // Committed returns the number of records that all runs have committed, and whether the last commit marked the work as
 // done.
-func (w *Writer) Committed() (count int64, done bool) {
-	return w.ledger.committed.Records, w.ledger.committed.Done
+func (at *Position) Committed() (count int64, done bool) {
+	return at.ledger.committed.Records, at.ledger.committed.Done
 }
 
 // Ends returns, for each partition with committed records of any run, the offset after the last of them. Transaction
 // markers do not count.
-func (w *Writer) Ends() map[int32]int64 {
-	ends := make(map[int32]int64, len(w.ledger.marks))
-	for partition, m := range w.ledger.marks {
-		ends[partition] = m.end
+func (w *Writer) Ends() map[kafka.TopicPartition]int64 {
+	ends := map[kafka.TopicPartition]int64{}
+	for _, to := range w.outlets {
+		for partition, m := range to.ledger.marks {
+			at := kafka.TopicPartition{Topic: to.producer.topic, Partition: partition}
+			ends[at] = max(ends[at], m.end)
+		}
 	}
 	return ends
 }
@@ -158,23 +193,26 @@ func (w *Writer) Ends() map[int32]int64 {
 // and then grow, so the caller asks again after each Produce. After a failure it is 0, and Commit returns the error.
 func (w *Writer) Room() int64 { return w.producer.room() }
 
-// Produce adds records to the transaction. It calls done once all are acknowledged, so that their memory can be reused.
-// If a record fails, done is not called.
-func (w *Writer) Produce(batch []kgo.Record, done func()) error {
-	w.ledger.next.Records += int64(len(batch))
-	return w.producer.produce(w.ledger, batch, done)
+// Produce adds records to the transaction. streamOf returns the index of the stream to which batch[i] belongs. Produce
+// calls done once all are acknowledged, so that their memory can be reused. If a record fails, done is not called.
+func (w *Writer) Produce(batch []kgo.Record, streamOf func(i int) int, done func()) error {
+	for i := range batch {
+		w.outlets[streamOf(i)].ledger.next.Records++
+	}
+	return w.producer.spread(w.outlets, streamOf, batch, done)
 }
 
 // Flush sends the buffered records, and waits for their acknowledgements.
 func (w *Writer) Flush() error { return w.producer.flush() }
 
-// Commit commits the transaction together with state, which is ASCII text of any length. done marks the work as
-// finished.
-func (w *Writer) Commit(state string, done bool) error {
-	at := &w.ledger.next
-	at.row, at.Marked, at.State, at.Done, at.From = at.row+1, at.Records, state, done, w.Source
-	return w.producer.commit([]*ledger{w.ledger}, done && at.Records > 0)
+// Commit commits the transaction together with a state for each stream, which is ASCII text of any length. done marks
+// the work as finished.
+func (w *Writer) Commit(states []string, done bool) error {
+	shares, written := make([]share, len(w.Positions)), false
+	for i, stream := range w.Positions {
+		at := &stream.ledger.next
+		at.row, at.Marked, at.State, at.Done = at.row+1, at.Records, states[i], done
+		shares[i], written = share{stream.producer, []*ledger{stream.ledger}}, written || at.Records > 0
+	}
+	return w.producer.commitShares(shares, done && written)
 }
-
-// close tries to abort the transaction of any uncommitted records, and closes the Writer's client.
-func (w *Writer) close() { w.producer.close() }

@@ -33,9 +33,14 @@ type SourceFlags struct {
 	cmd *cobra.Command
 }
 
+// SourceFlagsOf is for a command that defines its flags itself, and copies their values into the result.
+func SourceFlagsOf(cmd *cobra.Command, brokers *cli.BrokerFlag, server *cli.HTTPFlag) *SourceFlags {
+	return &SourceFlags{cmd: cmd, Brokers: brokers, Server: server}
+}
+
 // NewSourceFlags adds the flags that locate the cluster.
 func NewSourceFlags(cmd *cobra.Command) *SourceFlags {
-	f := &SourceFlags{cmd: cmd, Brokers: cli.AddBrokerFlag(cmd), Server: cli.AddHTTPFlag(cmd)}
+	f := SourceFlagsOf(cmd, cli.AddBrokerFlag(cmd), cli.AddHTTPFlag(cmd))
 	// Show no default in the help, because the address is discovered through the brokers.
 	cmd.Flags().Lookup("http").DefValue = ""
 	return f
@@ -56,13 +61,9 @@ func (f *SourceFlags) AddStoreFlags() {
 	// Because the value of --from-bucket is optional, pflag treats the URL in `--from-bucket URL` as an argument.
 	check := f.cmd.Args
 	f.cmd.Args = func(cmd *cobra.Command, args []string) error {
-		if f.Store == StoreOfBroker && len(args) == 2 {
-			if !cli.IsURL(args[1]) {
-				args[0], args[1] = args[1], args[0]
-			}
-			if cli.IsURL(args[1]) {
-				f.Store, args = args[1], args[:1]
-			}
+		if url, last := slices.IndexFunc(args, cli.IsURL), len(args)-1; f.Store == StoreOfBroker && url >= 0 && last > 0 {
+			args[url], args[last] = args[last], args[url] // the command gets all arguments, and ignores the last
+			f.Store, args = args[last], args[:last]
 		}
 		return check(cmd, args)
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/firnlog/firn/cmd/firn/cli"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/records"
+	"github.com/firnlog/firn/internal/skip"
 	"github.com/firnlog/firn/table/source"
 	"github.com/firnlog/firn/tiering/bulk"
 	"github.com/firnlog/firn/tiering/objectstore"
@@ -147,6 +148,23 @@ func (s *Source) TakePin(from map[int32]int64) error {
 		}
 	}
 	return s.doWithoutBucket(err)
+}
+
+// Prepare replaces the pin with one for the given ranges, one for each partition, and lets reads skip the offsets that
+// the topic's index rules out for a lookup. It must not be called during a read.
+func (s *Source) Prepare(ranges []source.Range, lookup skip.Lookup) (note string, err error) {
+	from := map[int32]int64{}
+	for _, r := range ranges {
+		if r.From < r.To {
+			from[r.Partition] = r.From
+		}
+	}
+	s.Pin.Release(s.Ctx)
+	if err := s.TakePin(from); err != nil {
+		return "", err
+	}
+	scope, err := s.Batches.Find(s.Ctx, lookup, ranges)
+	return scope.Note(), err
 }
 
 // UsePin reads from the objects of a pin that an earlier run has taken, if there is one.

@@ -3,6 +3,7 @@ package replay
 import (
 	"errors"
 	"io"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -11,11 +12,10 @@ import (
 	"github.com/firnlog/firn/cmd/firn/cli"
 	"github.com/firnlog/firn/cmd/firn/produce"
 	"github.com/firnlog/firn/cmd/firn/reader"
+	"github.com/firnlog/firn/cmd/firn/scan"
 	"github.com/firnlog/firn/cmd/firn/topic"
 	"github.com/firnlog/firn/internal/records"
 )
-
-const defaultLead = 5 * time.Minute
 
 // request holds the flags of `firn replay`.
 type request struct {
@@ -26,17 +26,18 @@ type request struct {
 	skipWhereErrors bool
 	scratchDir      string
 
-	to       string
-	cluster  *cli.TargetFlags
-	sending  produce.SendingFlags
-	create   bool
-	replicas int16
-	settings []string
+	toPattern string
+	cluster   *cli.TargetFlags
+	sending   produce.SendingFlags
+	create    bool
+	replicas  int16
+	settings  []string
 
 	id                 string
 	rate               rateFlag
 	dryRun, noProgress bool
 
+	gathers   bool // several topics go into one
 	inOrder   bool
 	paceGroup string
 	lead      time.Duration
@@ -50,7 +51,7 @@ type request struct {
 // Command is `firn replay`.
 func Command() *cobra.Command {
 	cmd := &cobra.Command{
-		Use:   "replay TOPIC --to TOPIC",
+		Use:   "replay TOPIC… --to TOPIC",
 		Short: "Copy selected records into another topic or cluster, exactly once",
 		Long: "Copy committed records with their keys, headers and timestamps into a topic of this or any other Kafka\n" +
 			"cluster. Records keep their partition and their order in it. The replay ends at the offsets that the\n" +
@@ -61,6 +62,8 @@ func Command() *cobra.Command {
 			"Each run then copies what earlier runs have not, and exits with 3 after a gap between their windows.\n" +
 			"The target recognises a replay by its topics, its selection and --id, as long as the topic exists\n" +
 			"(Apache Kafka: for a week).\n\n" +
+			"Several topics share one order, one pace and the same transactions. %t in --to stands for the name of each.\n" +
+			"Without it, they all go into one topic.\n\n" +
 			"For a job with windows, --pace-group merges the partitions by timestamp, and sends at most --lead of event\n" +
 			"time beyond what the job has committed. --in-order only merges, and --speed follows the clock.\n\n" +
 			"--where selects as in `firn consume`. The replay stops with status 3 at a type error or a record that it\n" +
@@ -69,20 +72,25 @@ func Command() *cobra.Command {
 			"target has another schema registry, --copy-schemas registers the schemas there and translates the ids.",
 		Example: "  firn replay orders --to orders-fixed --since 2026-12-29T14:00Z --until 1h --rate 500\n" +
 			"  firn replay orders --to orders-rerun --since 2026-01-01 --pace-group revenue --lead 5m\n" +
+			"  firn replay orders payments --to '%t-rerun' --pace-group joiner --lead 1h\n" +
 			"  firn replay orders --to orders --to-brokers staging:9092 --key 4711 --from-bucket\n" +
 			"  firn replay orders --to retries --where 'status == \"failed\" && amount > 100'\n" +
 			"  firn replay orders --to copy --create --filter-header type=refund --dry-run",
-		Args: cli.Takes(cobra.ExactArgs(1)),
+		Args: cli.Takes(cobra.MinimumNArgs(1)),
 	}
 	r := &request{cmd: cmd, from: reader.NewSourceFlags(cmd), cluster: cli.AddTargetFlags(cmd)}
 	r.addFlags(cmd.Flags())
 	return cli.PrintResult(cmd, func(cmd *cobra.Command, args []string) (*replayed, error) {
 		j := &job{request: r, began: time.Now()}
+		if last := len(args) - 1; last > 0 && args[last] == r.from.Store && cli.IsURL(args[last]) {
+			args = args[:last]
+		}
+		r.gathers = len(args) > 1 && !strings.Contains(r.toPattern, sourceVerb)
 		if err := j.settle(); err != nil {
 			return nil, cli.UsageError(cmd, err)
 		}
 		reader.LimitHeap(cmd.Context())
-		result, err := j.run(args[0])
+		result, err := j.run(args...)
 		return result, j.reportWhere(err)
 	})
 }
@@ -90,14 +98,14 @@ func Command() *cobra.Command {
 func (r *request) addFlags(flags *pflag.FlagSet) {
 	r.from.AddStoreFlags()
 	r.from.AddLeaseFlag()
-	r.cmd.ValidArgsFunction = cli.CompleteTopics(r.from.Brokers, 1)
+	r.cmd.ValidArgsFunction = cli.CompleteTopics(r.from.Brokers, 0)
 	flags.StringVar(&r.scratchDir, "scratch", "", "`DIR` for temporary files (default $TMPDIR)")
 	flags.StringVarP(&r.from.Offset, "offset", "o", "start", records.OffsetRangeHelp)
 	flags.Int32SliceVarP(&r.from.Partitions, "partitions", "p", nil, "read only these partitions")
 	r.filters.Add(r.cmd, "filter the JSON form of data with a schema: all, key, value, none, or auto (where it can be "+
 		"decoded)")
 	flags.BoolVar(&r.skipWhereErrors, "skip-where-errors", false, cli.SkipWhereErrorsHelp)
-	flags.StringVar(&r.to, "to", "", "target `TOPIC`")
+	flags.StringVar(&r.toPattern, "to", "", "target `TOPIC`, in which %t stands for the name of each source topic")
 	flags.BoolVar(&r.create, "create", false,
 		"create the target if it is missing, with the source's number of partitions and unlimited retention")
 	flags.Int16VarP(&r.replicas, "replicas", "r", -1, "with --create: replication factor; -1 for the cluster's default")
@@ -105,10 +113,11 @@ func (r *request) addFlags(flags *pflag.FlagSet) {
 	flags.StringVar(&r.id, "id", "", "name of this replay; use a new name to copy the same records again")
 	flags.Var(&r.rate, "rate", "maximum records a second, or bytes with a unit, such as 500 or 10MB/s")
 	flags.BoolVar(&r.inOrder, "in-order", false,
-		"merge the partitions by timestamp; the default with --repartition, --pace-group and --speed")
+		"merge the partitions of all topics by timestamp; the default with --repartition, --pace-group and --speed,\n"+
+			"and for several topics with one target")
 	flags.StringVar(&r.paceGroup, "pace-group", "",
 		"stay at most --lead ahead of what this consumer `GROUP` has committed in the target")
-	flags.DurationVar(&r.lead, "lead", defaultLead,
+	flags.DurationVar(&r.lead, "lead", scan.DefaultLead,
 		"event time to send beyond the group's commits; keep it below the job's grace period")
 	flags.Var(&r.speed, "speed", "send this much event time a second, such as 10x for ten seconds")
 	flags.BoolVar(&r.dryRun, "dry-run", false, "count and check the records of a new replay, and write nothing")
@@ -129,8 +138,10 @@ func (r *request) addFlags(flags *pflag.FlagSet) {
 // settle validates and parses the flags without contacting a cluster.
 func (j *job) settle() (err error) {
 	switch given := j.cmd.Flags().Changed; {
-	case j.to == "":
+	case j.toPattern == "":
 		return errors.New("--to is missing: specify the target topic")
+	case strings.Contains(targetOf(j.toPattern, ""), "%"):
+		return errors.New("--to takes no percent verb except %t, the name of the source topic")
 	case !j.create && (given("replicas") || given("config")):
 		return errors.New("--replicas and --config require --create")
 	case j.skipWhereErrors && !given("where"):
@@ -159,8 +170,8 @@ func (j *job) settle() (err error) {
 	}
 	// A relative --since may have moved past a fixed --until since the first run. That is an error only for a new replay,
 	// because a resumed one uses its stored window.
-	if j.filter, j.windowErr = j.filters.Criteria(j.began, j.cmd.ErrOrStderr()); j.windowErr != nil {
-		if j.filter, err = j.filters.Criteria(time.Unix(0, 0), io.Discard); err != nil {
+	if j.criteria, j.windowErr = j.filters.Criteria(j.began, j.cmd.ErrOrStderr()); j.windowErr != nil {
+		if j.criteria, err = j.filters.Criteria(time.Unix(0, 0), io.Discard); err != nil {
 			return j.windowErr
 		}
 	}
@@ -170,7 +181,7 @@ func (j *job) settle() (err error) {
 func (r *request) paced() bool { return r.paceGroup != "" || r.speed > 0 }
 
 func (r *request) merges() bool {
-	return r.inOrder || r.paced() || r.repartition && !r.cmd.Flags().Changed("in-order")
+	return r.inOrder || r.paced() || (r.repartition || r.gathers) && !r.cmd.Flags().Changed("in-order")
 }
 
 func (r *request) checkPacing() error {

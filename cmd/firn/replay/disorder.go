@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/firnlog/firn/cmd/firn/cli"
+	"github.com/firnlog/firn/cmd/firn/scan"
 	"github.com/firnlog/firn/internal/human"
 )
 
@@ -24,8 +25,8 @@ type outliers struct {
 	timestamp, distance int64
 }
 
-func (d *disorder) add(partition int32, from origin, clock, lead int64) {
-	timestamp := min(max(from.timestamp, -maxTimestampMs), maxTimestampMs)
+func (d *disorder) add(partition int32, from scan.Origin, clock, lead int64) {
+	timestamp := min(max(from.Timestamp, -scan.MaxTimestampMs), scan.MaxTimestampMs)
 	kind, distance := &d.late, clock-timestamp
 	if distance < 0 {
 		kind, distance = &d.early, -distance
@@ -34,7 +35,7 @@ func (d *disorder) add(partition int32, from origin, clock, lead int64) {
 		return
 	}
 	if kind.count++; distance > kind.distance {
-		*kind = outliers{kind.count, partition, from.offset, timestamp, distance}
+		*kind = outliers{kind.count, partition, from.Offset, timestamp, distance}
 	}
 }
 

@@ -33,8 +33,8 @@ type position struct {
 }
 
 func (s *sender) position() position {
-	at := position{fraction: s.plan.fraction()}
-	if until := s.plan.Window.Until; !until.IsZero() && s.pace.clock != atOnce {
+	at := position{fraction: s.fraction()}
+	if until := s.routes[0].plan.Window.Until; !until.IsZero() && s.pace.clock != atOnce {
 		at.untilMs = until.UnixMilli() - s.pace.clock
 	}
 	return at

@@ -13,6 +13,7 @@ import (
 	"github.com/firnlog/firn/cmd/firn/cli"
 	"github.com/firnlog/firn/cmd/firn/group"
 	"github.com/firnlog/firn/internal/human"
+	"github.com/firnlog/firn/internal/kafka"
 )
 
 const (
@@ -26,10 +27,11 @@ const (
 
 // follower watches the committed offsets of the group that --pace-group names.
 type follower struct {
-	client      *cli.Session
-	name, topic string
+	client *cli.Session
+	name   string
+	topics []string
 
-	offsets  map[int32]int64
+	offsets  map[kafka.TopicPartition]int64
 	failure  error     // of the last poll
 	lag      int64     // behind the awaited commit, in all partitions
 	moved    time.Time // when that lag last fell, or the replay began to wait
@@ -40,11 +42,11 @@ type follower struct {
 func (j *job) follow() (*follower, error) {
 	brokers := *j.brokers
 	brokers.UnreachableTimeout = 0 // an outage is reported, and fails the replay's next commit
-	client, err := brokers.Connect(j.source.Ctx)
+	client, err := brokers.Connect(j.ctx)
 	if err != nil {
 		return nil, err
 	}
-	f := &follower{client: client, name: j.paceGroup, topic: j.to}
+	f := &follower{client: client, name: j.paceGroup, topics: j.targets()}
 	if err := f.poll(); err != nil {
 		client.Close()
 		return nil, err
@@ -60,10 +62,12 @@ func (f *follower) poll() error {
 	fetched, err := cli.RetryCoordinator(client, func() (kadm.OffsetResponses, error) {
 		return client.Admin.FetchOffsets(client.Ctx, f.name)
 	})
-	offsets := map[int32]int64{}
-	for partition, offset := range fetched[f.topic] {
-		if err = cmp.Or(err, offset.Err); offset.At >= 0 {
-			offsets[partition] = offset.At
+	offsets := map[kafka.TopicPartition]int64{}
+	for _, topic := range f.topics {
+		for partition, offset := range fetched[topic] {
+			if err = cmp.Or(err, offset.Err); offset.At >= 0 {
+				offsets[kafka.TopicPartition{Topic: topic, Partition: partition}] = offset.At
+			}
 		}
 	}
 	if errors.Is(err, kerr.GroupIDNotFound) {
@@ -117,5 +121,6 @@ func (f *follower) report(awaited commit, eventTime int64, now time.Time) string
 	}
 	state, _ := f.state()
 	return text + fmt.Sprintf("it has not advanced for %s, and %s; its slowest partition is %d of topic %s, where it "+
-		"%s and must reach %d", roughly(now.Sub(f.moved)), state, partition, f.topic, at, awaited.ends[partition])
+		"%s and must reach %d", roughly(now.Sub(f.moved)), state, partition.Partition, partition.Topic, at,
+		awaited.ends[partition])
 }

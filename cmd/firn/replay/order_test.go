@@ -174,12 +174,13 @@ func TestOrderAndKillsKeepEachRecordOnceAndInItsPartitionsOrder(t *testing.T) {
 	want, interrupted := map[string][]int{}, 0
 	for seed := range uint64(*orderSeeds) {
 		random, topic := rand.New(rand.NewPCG(seed, 0)), fmt.Sprint("t", seed)
-		partitions := 1 + random.IntN(9)
+		partitions, topics := 1+random.IntN(9), []string{topic, topic + "b", topic + "c"}[:1+seed%3]
+		topic = strings.Join(topics, " ")
 		s.firn(fmt.Sprint("topic create ", topic, " -c retention.ms=-1 -p ", partitions), 0)
 		all := minutes(600, partitions)
 		for n, r := range all {
-			r.Topic, r.Partition = topic, int32(random.IntN(1+random.IntN(partitions)))
-			r.Key = fmt.Append(nil, topic, "-", r.Partition) // so that a source partition stays together
+			r.Topic, r.Partition = topics[random.IntN(len(topics))], int32(random.IntN(1+random.IntN(partitions)))
+			r.Key = fmt.Append(nil, r.Topic, "-", r.Partition) // so that a source partition stays together
 			if ms := r.Timestamp.UnixMilli(); random.IntN(1+int(seed%4)*10) == 0 {
 				r.Timestamp = time.UnixMilli([]int64{-1, 0, ms - random.Int64N(1e8), ms + random.Int64N(1e10)}[random.IntN(4)])
 			}

@@ -3,6 +3,9 @@ package replay
 import (
 	"math"
 	"time"
+
+	"github.com/firnlog/firn/cmd/firn/scan"
+	"github.com/firnlog/firn/internal/kafka"
 )
 
 const (
@@ -12,6 +15,8 @@ const (
 	catchUp = time.Second
 	// maxUnread limits the commits that are remembered until the group has read them.
 	maxUnread = 64
+
+	atOnce = scan.AtOnce
 )
 
 // pace decides when the records of a merge may be sent. Event times are in Unix milliseconds.
@@ -30,8 +35,8 @@ type pace struct {
 
 // commit is a committed transaction of the replay.
 type commit struct {
-	from int64           // the event time at which it began; atOnce if that is not known
-	ends map[int32]int64 // the end offsets of the replay's records in the target
+	from int64                          // the event time at which it began; atOnce if that is not known
+	ends map[kafka.TopicPartition]int64 // the end offsets of the replay's records in the targets
 }
 
 func newPace(lead time.Duration, speed float64, follows bool) *pace {
@@ -40,19 +45,19 @@ func newPace(lead time.Duration, speed float64, follows bool) *pace {
 
 // restart forgets what was sent, and continues after committed records that end at the given offsets. Their event time
 // is unknown, so the group has to read them all first.
-func (p *pace) restart(ends map[int32]int64) {
+func (p *pace) restart(ends map[kafka.TopicPartition]int64) {
 	p.clock, p.openFrom, p.unread = atOnce, atOnce, nil
 	p.committed(ends)
 }
 
 // allows returns how many of the records may be sent now. The caller has waited for the first.
-func (p *pace) allows(origins []origin, now time.Time) int {
+func (p *pace) allows(origins []scan.Origin, now time.Time) int {
 	trial := *p
 	for i, next := range origins {
-		if i > 0 && (next.due > trial.horizon() || trial.scheduled(next.due, now).After(now)) {
+		if i > 0 && (next.Due > trial.horizon() || trial.scheduled(next.Due, now).After(now)) {
 			return i
 		}
-		trial.advance(next.due, now)
+		trial.advance(next.Due, now)
 	}
 	return len(origins)
 }
@@ -93,7 +98,7 @@ func (p *pace) scheduled(due int64, now time.Time) time.Time {
 }
 
 // committed notes that the open transaction, which has records, is committed.
-func (p *pace) committed(ends map[int32]int64) {
+func (p *pace) committed(ends map[kafka.TopicPartition]int64) {
 	switch last := len(p.unread) - 1; {
 	case !p.follows || len(ends) == 0:
 	case len(p.unread) == maxUnread:
@@ -105,7 +110,7 @@ func (p *pace) committed(ends map[int32]int64) {
 }
 
 // observe forgets the commits that the group's committed offsets have passed.
-func (p *pace) observe(offsets map[int32]int64) {
+func (p *pace) observe(offsets map[kafka.TopicPartition]int64) {
 	for len(p.unread) > 0 {
 		if _, lag := p.unread[0].lag(offsets); lag > 0 {
 			return
@@ -116,11 +121,11 @@ func (p *pace) observe(offsets map[int32]int64) {
 
 // lag returns the partition in which the offsets are farthest behind the commit's end, and the sum of those distances.
 // A missing offset means that nothing was read.
-func (c commit) lag(offsets map[int32]int64) (slowest int32, total int64) {
+func (c commit) lag(offsets map[kafka.TopicPartition]int64) (slowest kafka.TopicPartition, total int64) {
 	var most int64
 	for partition, end := range c.ends {
 		behind := max(end-offsets[partition], 0)
-		if total += behind; behind > most || behind == most && partition < slowest {
+		if total += behind; behind > most || behind == most && partition.Compare(slowest) < 0 {
 			slowest, most = partition, behind
 		}
 	}

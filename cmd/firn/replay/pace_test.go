@@ -1,8 +1,12 @@
 package replay
 
 import (
+	"fmt"
 	"testing"
 	"time"
+
+	"github.com/firnlog/firn/cmd/firn/scan"
+	"github.com/firnlog/firn/internal/kafka"
 )
 
 // sendWhatIsAllowed sends as many of the records, given by their due times, as the pace allows now.
@@ -10,15 +14,24 @@ func sendWhatIsAllowed(p *pace, now time.Time, dues ...int64) int {
 	if dues[0] > p.horizon() || p.scheduled(dues[0], now).After(now) {
 		return 0
 	}
-	origins := make([]origin, len(dues))
+	origins := make([]scan.Origin, len(dues))
 	for i, due := range dues {
-		origins[i].due = due
+		origins[i].Due = due
 	}
 	count := p.allows(origins, now)
 	for _, due := range dues[:count] {
 		p.advance(due, now)
 	}
 	return count
+}
+
+// offsets returns an offset for partition 0 of the topics u0, u1 and so on.
+func offsets(each ...int64) map[kafka.TopicPartition]int64 {
+	all := map[kafka.TopicPartition]int64{}
+	for n, offset := range each {
+		all[kafka.TopicPartition{Topic: fmt.Sprint("u", n)}] = offset
+	}
+	return all
 }
 
 func TestPaceStaysOneLeadAheadOfTheGroup(t *testing.T) {
@@ -30,20 +43,20 @@ func TestPaceStaysOneLeadAheadOfTheGroup(t *testing.T) {
 		}
 	}
 	expect(3, atOnce, 1000, 1040)
-	p.committed(map[int32]int64{0: 2, 1: 1})
+	p.committed(offsets(2, 1))
 	expect(3, 1060, 5, 1100, 1101)
-	p.committed(map[int32]int64{0: 5, 1: 1})
-	p.observe(map[int32]int64{0: 5}) // a missing offset means that nothing was read
+	p.committed(offsets(5, 1))
+	p.observe(offsets(5)) // a missing offset means that nothing was read
 	expect(0, 1101)
-	p.observe(map[int32]int64{0: 2, 1: 1})
+	p.observe(offsets(2, 1))
 	expect(2, 1101, 1160, 1161)
-	p.committed(map[int32]int64{0: 7, 1: 1})
-	p.observe(map[int32]int64{0: 8, 1: 2})
+	p.committed(offsets(7, 1))
+	p.observe(offsets(8, 2))
 	expect(2, 1e9, 1e9+100, 1e9+101) // a pause costs nothing once the group has read everything
 
-	p.restart(map[int32]int64{0: 9})
+	p.restart(offsets(9))
 	expect(0, 1)
-	p.observe(map[int32]int64{0: 9})
+	p.observe(offsets(9))
 	expect(1, 1e9+101)
 }
 
@@ -51,9 +64,9 @@ func TestPaceRemembersFewCommitsForAStoppedGroup(t *testing.T) {
 	p := newPace(time.Hour, 0, true)
 	for n := range int64(1000) {
 		p.advance(n, time.Time{})
-		p.committed(map[int32]int64{0: n + 1})
+		p.committed(offsets(n + 1))
 	}
-	if p.observe(map[int32]int64{0: 999}); len(p.unread) != 1 || p.unread[0].from != maxUnread-1 {
+	if p.observe(offsets(999)); len(p.unread) != 1 || p.unread[0].from != maxUnread-1 {
 		t.Errorf("the group has not read the last record, but the pace waits for %v", p.unread)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/pflag"
@@ -19,7 +20,7 @@ import (
 // A plan that follows another or copies schemas has laterPlanVersion, so that release 0.7 does not resume it.
 const planVersion, laterPlanVersion = 1, 2
 
-// plan holds the source offsets that a replay copies, and its progress. Each transaction commits the plan together with
+// plan holds the source offsets that a replay copies from one topic, and its progress. Each transaction commits the plan together with
 // the records (see docs/internals/format.md).
 type plan struct {
 	Version int            `json:"version"`
@@ -89,18 +90,10 @@ func (p *plan) rewind() {
 	}
 }
 
-// fraction returns the share of the offsets that are done.
-func (p *plan) fraction() float64 {
-	var done, all float64
-	for _, s := range p.Spans {
-		done, all = done+float64(min(s.next, s.end)-s.first), all+float64(s.end-s.first)
-	}
-	return done / max(all, 1)
-}
-
 // nameOf derives a replay's stable name from its topics, --id and the flags that select records. All other flags may
 // change between runs without changing the name.
-func nameOf(flags *pflag.FlagSet, source string, sourceID, targetID [16]byte) string {
+// sources are all its topics, of which the name is for source.
+func nameOf(flags *pflag.FlagSet, sources []string, source string, sourceID, targetID [16]byte) string {
 	text := func(name string) string { return flags.Lookup(name).Value.String() }
 	partitions, _ := flags.GetInt32Slice("partitions") // cannot fail: the command defines the flag
 	headers, _ := flags.GetStringArray("filter-header")
@@ -109,8 +102,8 @@ func nameOf(flags *pflag.FlagSet, source string, sourceID, targetID [16]byte) st
 	fmt.Fprintf(digest, "%x\n%x\n%d\n%t\n", sourceID, targetID, slices.Compact(slices.Sorted(slices.Values(partitions))),
 		flags.Changed("key"))
 	for _, line := range append([]string{
-		source, text("to"), text("id"), since, until, fixedOffsets(text("offset")), text("key"), text("filter-key"),
-		text("filter-value"), cmp.Or(decodings[text("decode")], text("decode")),
+		source, targetOf(text("to"), source), text("id"), since, until, fixedOffsets(text("offset")), text("key"),
+		text("filter-key"), text("filter-value"), cmp.Or(decodings[text("decode")], text("decode")),
 	}, slices.Sorted(slices.Values(headers))...) {
 		fmt.Fprintf(digest, "%x\n", line)
 	}
@@ -124,6 +117,9 @@ func nameOf(flags *pflag.FlagSet, source string, sourceID, targetID [16]byte) st
 	}
 	if text("where") != "" {
 		fmt.Fprintf(digest, "where %x\n", where.Canonical(text("where")))
+	}
+	if len(sources) > 1 { // only runs with the same topics fence each other
+		fmt.Fprintf(digest, "topics %x %x\n", strings.Join(sources, ","), text("to"))
 	}
 	return fmt.Sprintf("replay-%x", digest.Sum(nil)[:16])
 }

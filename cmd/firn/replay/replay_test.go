@@ -27,6 +27,8 @@ import (
 	"github.com/firnlog/firn/internal/records"
 )
 
+const someTime = 1_700_000_000_000
+
 // site is a broker, and a user who runs commands on it.
 type site struct {
 	*testing.T
@@ -235,7 +237,7 @@ func TestReplayPlanAndNameAreThoseOfTheGoldenFile(t *testing.T) {
 	}
 	want := plan{Version: 1, Window: window, Repartition: 4, NoBroker: true, Missing: 2, Spans: []span{{1, 10, 15, 1 << 60, 3}}}
 	golden, _ := os.ReadFile("testdata/plan-v1.golden")
-	if got := nameOf(flags, "t", [16]byte{1}, [16]byte{2}) + "\n" + want.encode() + "\n"; got != string(golden) {
+	if got := nameOf(flags, []string{"t"}, "t", [16]byte{1}, [16]byte{2}) + "\n" + want.encode() + "\n"; got != string(golden) {
 		t.Errorf("the format has changed:\n%s", got)
 	}
 	if got, err := parsePlan(want.encode()); err != nil || !reflect.DeepEqual(got, want) {

@@ -35,64 +35,64 @@ func (r *request) moves() bool {
 }
 
 // owesWindow reports whether this run has yet to plan its own window, after an earlier run's.
-func (j *job) owesWindow() bool {
-	return j.plan.Round != j.round && j.moves() && j.windowErr == nil
+func (r *route) owesWindow() bool {
+	return r.plan.Round != r.round && r.moves() && r.windowErr == nil
 }
 
 // advance replaces a finished plan with one for this run's window, without the records that earlier runs have copied.
 // Windows without a gap count as one, because a record may become readable only after its own has passed: it can be
 // late, behind an open transaction, or not yet uploaded.
-func (j *job) advance() error {
-	last := j.plan
-	if j.source.Client == nil && !last.NoBroker {
+func (r *route) advance() error {
+	last := r.plan
+	if r.source.Client == nil && !last.NoBroker {
 		return errors.New("this replay began without --no-broker: keep that, or start another with --id NAME")
 	}
-	window, gap := nextWindow(last.Window, last.Began, j.window, j.began)
-	start, joins := j.startOfOffsets(last.Began)
-	if j.filter.Window = window; gap == "" {
+	window, gap := nextWindow(last.Window, last.Began, r.criteria.Window, r.began)
+	start, joins := r.startOfOffsets(last.Began)
+	if r.filter.Window = window; gap == "" {
 		window.Since = last.Window.Since
 		if joins && !last.Window.Until.IsZero() { // below the last ends, only these records are left
-			j.filter.Window = records.Window{Since: last.Window.Until}
+			r.filter.Window = records.Window{Since: last.Window.Until}
 		}
 	}
-	if err := j.newPlan(); err != nil {
+	if err := r.newPlan(); err != nil {
 		return err
 	}
-	if err := j.dropLostEnds(last.Spans); err != nil {
+	if err := r.dropLostEnds(last.Spans); err != nil {
 		return err
 	}
-	p := &j.plan
+	p := &r.plan
 	p.Version, p.Round, p.Repartition, p.Gap = laterPlanVersion, last.Round+1, last.Repartition, gap
-	if p.Window, j.filter.Window = window, window; gap == "" && joins {
-		p.reachBack(&last, j.logStarts, start.Kind == records.AtStart)
+	if p.Window, r.filter.Window = window, window; gap == "" && joins {
+		p.reachBack(&last, r.logStarts, start.Kind == records.AtStart)
 	}
 	if err := p.exclude(&last); err != nil {
-		return fmt.Errorf("topic %s: %w; --id NAME starts another replay", j.source.Topic, err)
+		return fmt.Errorf("topic %s: %w; --id NAME starts another replay", r.source.Topic, err)
 	}
 	if !window.IsZero() { // otherwise exclude has counted them
-		p.Missing = last.deletedAfter(j.logStarts)
+		p.Missing = last.deletedAfter(r.logStarts)
 	}
-	if j.sender != nil { // this run has finished the last plan, so it still has to report what that lacks
+	if r.sender != nil { // this run has finished the last plan, so it still has to report what that lacks
 		p.Missing, p.Gap = p.Missing+last.Missing, joinGaps(last.Gap, p.Gap)
 	}
-	j.round, j.result.Missing, j.result.Done = p.Round, p.Missing, false
-	if err := j.checkPartitions(); err != nil {
+	r.round, r.result.Missing, r.result.Done = p.Round, p.Missing, false
+	if err := r.checkPartitions(); err != nil {
 		return err
 	}
-	return j.prepareSource()
+	return r.prepareSource()
 }
 
 // startOfOffsets returns the start of --offset, and whether that lets this run continue at the ends of the last one.
 func (j *job) startOfOffsets(lastBegan time.Time) (start records.Bound, joins bool) {
 	at := func(now time.Time) (start records.Bound, times records.Window) {
-		r, _ := records.ParseOffsetRange(j.cmd.Flags().Lookup("offset").Value.String(), now) // Open has checked it
-		if r.From.Kind == records.AtTimestamp {
-			times.Since = time.UnixMilli(r.From.Value)
+		offsets, _ := records.ParseOffsetRange(j.from.Offset, now) // openSources has checked it
+		if offsets.From.Kind == records.AtTimestamp {
+			times.Since = time.UnixMilli(offsets.From.Value)
 		}
-		if r.To.Kind == records.AtTimestamp {
-			times.Until = time.UnixMilli(r.To.Value)
+		if offsets.To.Kind == records.AtTimestamp {
+			times.Until = time.UnixMilli(offsets.To.Value)
 		}
-		return r.From, times
+		return offsets.From, times
 	}
 	start, asked := at(j.began)
 	if start.Kind != records.AtTimestamp || lastBegan.IsZero() {
@@ -157,14 +157,14 @@ func nextWindow(last records.Window, lastBegan time.Time, asked records.Window, 
 }
 
 // dropLostEnds shortens finished spans to what the source still has, because it may reuse the other offsets.
-func (j *job) dropLostEnds(spans []span) error {
+func (r *route) dropLostEnds(spans []span) error {
 	asked := map[int32]int32{}
 	for _, s := range spans {
 		if s.epoch >= 0 {
 			asked[s.partition] = int32(s.epoch)
 		}
 	}
-	ends, err := j.source.EpochEnds(j.source.Ctx, asked)
+	ends, err := r.source.EpochEnds(r.source.Ctx, asked)
 	for i := range spans {
 		s := &spans[i]
 		if kept, known := ends[s.partition]; known && kept.EndOffset >= 0 && !kept.Covers(s.epoch, s.end) {

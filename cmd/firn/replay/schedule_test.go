@@ -175,14 +175,13 @@ func TestScheduledReplayCopiesOffsetsThatTheSourceHasReused(t *testing.T) {
 	s.write(numbered(10, 1)...)
 	s.firn("replay t --to u --since -1h", 0, "replayed 10 records")
 	j := s.jobAt(time.Now(), "--to u --since -1h")
-	var err error
-	err = j.openSource("t")
-	s.must(err)
-	defer j.closeSource()
-	j.source.Lineage = truncated{j.source.Log, j.source.Lineage, 4}
+	defer j.closeSources()
+	s.must(j.openSources([]string{"t"}))
+	r := j.routes[0]
+	r.source.Lineage = truncated{r.source.Log, r.source.Lineage, 4}
 	last := plan{Spans: []span{{0, 0, 10, 10, 0}}}
 	next := plan{Spans: []span{{0, 0, 0, 12, 1}}}
-	s.must(j.dropLostEnds(last.Spans))
+	s.must(r.dropLostEnds(last.Spans))
 	if s.must(next.exclude(&last)); next.Spans[0].next != 4 {
 		t.Errorf("the next window has the spans %v", next.Spans)
 	}

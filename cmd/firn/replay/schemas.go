@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/firnlog/firn/cmd/firn/cli"
+	"github.com/firnlog/firn/cmd/firn/scan"
 	"github.com/firnlog/firn/internal/schema"
 )
 
@@ -68,14 +69,15 @@ func (j *job) openCopier() error {
 	if j.copySchemas == "" {
 		return nil
 	}
-	if j.source.Client == nil && !j.from.Registry.Named() {
+	client := j.routes[0].source.Client
+	if client == nil && !j.from.Registry.Named() {
 		return errors.New("--copy-schemas needs the source's schema registry: use --registry URL")
 	}
-	source, err := j.from.Registry.Open(j.source.Ctx, j.source.Client)
+	source, err := j.from.Registry.Open(j.ctx, client)
 	if err != nil {
 		return fmt.Errorf("--copy-schemas: the source: %w", err)
 	}
-	target, err := j.registry.Open(j.source.Ctx, nil)
+	target, err := j.registry.Open(j.ctx, nil)
 	if errors.Is(err, cli.ErrNoRegistry) {
 		return errors.New("--copy-schemas needs the target's schema registry: use --to-registry URL")
 	}
@@ -88,28 +90,28 @@ func (j *job) openCopier() error {
 }
 
 // checkSchemas fails if a record would not keep its meaning at the target. It changes nothing.
-func (j *job) checkSchemas(route schema.Route, record *kgo.Record) error {
-	if j.copier == nil {
-		if j.ignoreSchemas {
+func (r *route) checkSchemas(record *kgo.Record) error {
+	if r.copier == nil {
+		if r.ignoreSchemas {
 			return nil
 		}
-		if err := j.schemas.Check(j.source.Ctx, record); err != nil {
+		if err := r.schemas.Check(r.source.Ctx, record); err != nil {
 			return fmt.Errorf("%w; use --copy-schemas, name the registries with --registry and --to-registry, or use "+
 				"--ignore-schemas", err)
 		}
 		return nil
 	}
 	for _, part := range schemaParts() {
-		if j.copySchemas == part.other {
+		if r.copySchemas == part.other {
 			continue
 		}
-		switch changes, err := j.copier.Check(j.source.Ctx, route, record, part.header); {
+		switch changes, err := r.copier.Check(r.source.Ctx, r.ends(), record, part.header); {
 		case errors.Is(err, schema.ErrDoubtfulID):
 			return fmt.Errorf("its %s: %w; --copy-schemas=%s leaves all %[1]ss unchanged, and --ignore-schemas those with "+
 				"unknown ids", part.name, err, part.other)
 		case err != nil:
 			return fmt.Errorf("its %s: %w", part.name, err)
-		case changes && part.name == copyKeys && !j.repartition && !j.keepPartitions && j.source.Partitions > 1:
+		case changes && part.name == copyKeys && !r.repartition && !r.keepPartitions && r.source.Partitions > 1:
 			return errors.New("its key gets another schema id, so the target's producers would send that key to another " +
 				"partition: --repartition partitions the records as they do, and --keep-partitions keeps the numbers")
 		}
@@ -118,23 +120,23 @@ func (j *job) checkSchemas(route schema.Route, record *kgo.Record) error {
 }
 
 // translate gives checked records the target's schema ids, after it has registered the schemas that the target lacks.
-func (j *job) translate(route schema.Route, records []kgo.Record) error {
+func (j *job) translate(c *scan.Chunk, lanes []lane) error {
 	if j.copier == nil {
 		return nil
 	}
 	pending := j.copier.Pending()
-	if err := j.copier.Register(j.source.Ctx); err != nil {
+	if err := j.copier.Register(j.ctx); err != nil {
 		return err
 	}
 	for _, text := range pending {
 		j.note("registered " + text)
 	}
-	for i := range records {
+	for i, from := range c.Origins {
 		for _, part := range schemaParts() {
 			if j.copySchemas == part.other {
 				continue
 			}
-			if err := j.copier.Translate(j.source.Ctx, route, &records[i], part.header); err != nil {
+			if err := j.copier.Translate(j.ctx, lanes[from.Span].route.ends(), &c.Records[i], part.header); err != nil {
 				return err
 			}
 		}
@@ -151,4 +153,4 @@ func (j *job) notePendingSchemas() {
 	}
 }
 
-func (j *job) route() schema.Route { return schema.Route{From: j.source.Topic, To: j.to} }
+func (r *route) ends() schema.Route { return schema.Route{From: r.source.Topic, To: r.to} }

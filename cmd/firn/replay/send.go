@@ -7,6 +7,7 @@ import (
 
 	"github.com/firnlog/firn/cmd/firn/importer"
 	"github.com/firnlog/firn/cmd/firn/reader"
+	"github.com/firnlog/firn/cmd/firn/scan"
 	"github.com/firnlog/firn/internal/limit"
 	"github.com/firnlog/firn/internal/records"
 )
@@ -29,37 +30,42 @@ type tally struct {
 	disorder       disorder
 }
 
-// sender produces the remaining records of a plan to the target. It never commits progress past a selected record that
-// has not been produced.
+func (t *tally) add(size int64) { t.records, t.bytes = t.records+1, t.bytes+size }
+
+// sender produces the remaining records of the plans to the targets. It never commits progress past a selected record
+// that has not been produced.
 type sender struct {
-	scan
-	from     map[int32]int64 // where this run starts in each partition
-	width    int             // the number of target partitions that a merge writes to
-	interval time.Duration   // between commits
-	bucket   *limit.Bytes    // enforces --rate
+	*job
+	reading  *scan.Scan
+	lanes    []lane        // of the running scan
+	width    int           // the number of target partitions that a merge writes to
+	interval time.Duration // between commits
+	bucket   *limit.Bytes  // enforces --rate
 	pace     *pace
 	estimate estimate
 
 	// The state of the current writer.
-	writer     *importer.Writer
-	lastCommit time.Time
-	changed    bool  // there is progress since the last commit
-	failure    error // the writer's error; nothing may be committed after it
-
-	sent, flushed, committed tally
-	attempted                tally // what the last commit covers, which may have taken effect although it failed
+	writer      *importer.Writer
+	lastCommit  time.Time
+	changed     bool  // there is progress since the last commit
+	uncommitted bool  // it includes records
+	unflushed   tally // the current round
+	failure     error // the writer's error; nothing may be committed after it
 }
 
-func (j *job) newSender(scratch *scratch) *sender {
+func (j *job) newSender(scratch *scan.Scratch) *sender {
 	s := &sender{
-		scan: j.newScan(scratch), from: j.plan.pending(), interval: transactionInterval,
+		job: j, reading: scan.New(scratch, j.lead, j.began), interval: transactionInterval,
 		bucket: limit.NewBytes(float64(j.rate.perSecond)), pace: newPace(j.lead, float64(j.speed), j.follower != nil),
 	}
-	if last := j.sender; last != nil { // it has finished an earlier run's window
-		s.sent, s.flushed, s.committed, s.attempted = last.committed, last.committed, last.committed, last.committed
+	widths := map[string]int{}
+	for _, r := range j.routes {
+		if r.starts = r.plan.pending(); scratch != nil {
+			widths[r.to] = max(widths[r.to], cmp.Or(int(r.plan.Repartition), len(r.starts)))
+		}
 	}
-	if scratch != nil {
-		s.width = cmp.Or(int(j.plan.Repartition), len(s.from))
+	for _, width := range widths {
+		s.width += width
 	}
 	if j.speed == 0 {
 		s.interval = min(max(time.Duration(s.width)*time.Second/markersPerSecond, transactionInterval), longestTransaction)
@@ -68,43 +74,45 @@ func (j *job) newSender(scratch *scratch) *sender {
 }
 
 // recover takes the progress from a writer that replaces a failed one.
-func (s *sender) recover(writer *importer.Writer) (err error) {
-	inOrder := s.plan.InOrder // this run may not have committed it yet
-	if writer.State == "" {
-		s.plan.rewind()
-	} else if s.plan, err = parsePlan(writer.State); err != nil {
+func (r *route) recover() (err error) {
+	inOrder := r.plan.InOrder // this run may not have committed it yet
+	if r.position.State == "" {
+		r.plan.rewind()
+	} else if r.plan, err = parsePlan(r.position.State); err != nil {
 		return err
 	}
-	s.plan.InOrder = inOrder
-	count, done := writer.Committed()
-	if writer.Lost {
-		s.note("the target has lost all records of this replay, so they are sent again")
-		s.plan.restart()
-		s.from, s.result.Earlier, s.committed = s.plan.pending(), 0, tally{}
-		err = s.prepare()
-	} else if count == s.result.Earlier+s.attempted.records {
-		s.committed = s.attempted
+	r.plan.InOrder = inOrder
+	count, done := r.position.Committed()
+	if r.position.Lost {
+		r.note("the target has lost all records of this replay, so they are sent again")
+		r.plan.restart()
+		r.starts, r.result.Earlier, r.committed = r.plan.pending(), 0, tally{}
+		err = r.prepare()
+	} else if count == r.result.Earlier+r.attempted.records {
+		r.committed = r.attempted
 	}
-	s.sent, s.attempted = s.committed, s.committed
-	s.publish(done)
+	r.sent, r.attempted = r.committed, r.committed
+	r.publish(done)
 	return err
 }
 
-// send commits the plan, and then copies its records. If anything but the writer fails, it still commits the records
-// sent so far.
+// send commits the plans, and then copies their records. If anything but the writer fails, it still commits the
+// records sent so far.
 func (s *sender) send(writer *importer.Writer) error {
-	s.writer, s.failure = writer, nil
+	s.writer, s.failure, s.uncommitted = writer, nil, false
 	s.pace.restart(writer.Ends())
-	// A wait for the group does not renew the pin, which blocks erasures. So the pin expires after --lease without
+	// A wait for the group does not renew the pins, which block erasures. So a pin expires after --lease without
 	// progress. Erasures may then have changed what was read ahead, so that is read again.
-	tick := func() error { return cmp.Or(s.tick(), s.source.Pin.Renew(s.source.Ctx)) }
+	tick := func() error { return cmp.Or(s.tick(), s.renewPins()) }
 	err := s.commit(false)
 	for err == nil {
-		if err = s.Run(s.take, tick); !errors.Is(err, reader.ErrPinExpired) {
+		var spans []scan.Span
+		s.lanes, spans = lanesOf(s.routes)
+		if err = s.reading.Run(s.ctx, spans, s.take, tick); !errors.Is(err, reader.ErrPinExpired) {
 			break
 		}
 		if err = s.commit(false); err == nil {
-			err = s.prepare()
+			err = each(s.routes, (*route).prepare)
 		}
 	}
 	if s.failure == nil {
@@ -113,29 +121,31 @@ func (s *sender) send(writer *importer.Writer) error {
 	return err
 }
 
-func (s *sender) take(c *chunk) error {
-	if err := s.checkChunk(c); err != nil {
+func (s *sender) take(c *scan.Chunk) error {
+	if err := checkChunk(c, s.lanes); err != nil {
 		return err
 	}
-	if err := s.translate(s.route(), c.records); err != nil {
+	if err := s.translate(c, s.lanes); err != nil {
 		return err
 	}
-	s.address(c)
-	at, next, deleted := &s.plan.Spans[c.span], c.next, c.deleted
+	for i, from := range c.Origins {
+		s.lanes[from.Span].route.address(&c.Records[i])
+	}
+	r, at, next, deleted := s.lanes[c.Span].route, s.lanes[c.Span].span, c.Next, c.Deleted
 	// Check the source for lost records before this partition can be committed as done, because a later run checks only
 	// unfinished partitions.
 	if at.next < at.end && next >= at.end {
-		if err := s.checkSource(map[int32]int64{at.partition: s.from[at.partition]}); err != nil {
+		if err := r.checkSource(map[int32]int64{at.partition: r.starts[at.partition]}); err != nil {
 			return err
 		}
 	}
-	if len(c.records) == 0 {
-		s.release(c)
+	if len(c.Records) == 0 {
+		s.reading.Release(c)
 	} else if err := s.produce(c); err != nil {
 		return err
 	}
 	if deleted != nil {
-		if err := s.skip(deleted.Range, "deleted (see `firn undo list`)"); err != nil {
+		if err := r.skip(deleted.Range, "deleted (see `firn undo list`)"); err != nil {
 			return err
 		}
 	}
@@ -144,22 +154,26 @@ func (s *sender) take(c *chunk) error {
 }
 
 // produce sends the records of a chunk, in as many steps as the rate, the pace and the size of transactions require.
-func (s *sender) produce(c *chunk) error {
-	for first, all := 0, len(c.records); first < all; {
+func (s *sender) produce(c *scan.Chunk) error {
+	for first, all := 0, len(c.Records); first < all; {
 		end, err := s.awaitStep(c, first)
 		if err != nil {
 			return err
 		}
-		step, done := c.records[first:end], func() {}
+		step, origins, done := c.Records[first:end], c.Origins[first:end], func() {}
 		if len(step) == all { // otherwise do not reuse the chunk, because other parts may still be in flight
-			done = func() { s.release(c) }
+			done = func() { s.reading.Release(c) }
 		}
-		for i, from := range c.origins[first:end] {
-			s.plan.Spans[from.span].next, s.sent.bytes = from.offset+1, s.sent.bytes+records.Size(&step[i])
+		for i, from := range origins {
+			l, size := s.lanes[from.Span], records.Size(&step[i])
+			l.span.next = from.Offset + 1
+			l.route.sent.add(size)
+			s.unflushed.add(size)
 		}
-		s.sent.records, s.changed, first = s.sent.records+int64(len(step)), true, end
-		if s.failure = s.writer.Produce(step, done); s.failure == nil && s.endsRound() {
-			s.failure, s.flushed = s.writer.Flush(), s.sent
+		s.changed, s.uncommitted, first = true, true, end
+		routeOf := func(i int) int { return s.lanes[origins[i].Span].route.index }
+		if s.failure = s.writer.Produce(step, routeOf, done); s.failure == nil && s.endsRound() {
+			s.failure, s.unflushed = s.writer.Flush(), tally{}
 		}
 		if s.failure != nil {
 			return s.failure
@@ -171,14 +185,15 @@ func (s *sender) produce(c *chunk) error {
 // endsRound reports whether a wide merge has nearly filled the producer's buffer. A full buffer would send each
 // partition's records as soon as any space is free, in batches that keep getting smaller.
 func (s *sender) endsRound() bool {
-	return s.width >= wideMerge &&
-		(s.sent.bytes-s.flushed.bytes >= roundBytes || s.sent.records-s.flushed.records >= roundRecords)
+	return s.width >= wideMerge && (s.unflushed.bytes >= roundBytes || s.unflushed.records >= roundRecords)
 }
 
 func (s *sender) tick() error {
-	s.showProgress("sent", s.sent.records, s.sent.bytes, func() time.Duration {
-		return s.estimate.left(s.position(), time.Now())
-	})
+	var count, bytes int64
+	for _, r := range s.routes {
+		count, bytes = count+r.sent.records, bytes+r.sent.bytes
+	}
+	s.showProgress("sent", count, bytes, func() time.Duration { return s.estimate.left(s.position(), time.Now()) })
 	if idle := time.Since(s.lastCommit); idle < s.interval || !s.changed && idle < keepAliveInterval {
 		return nil
 	}
@@ -186,23 +201,29 @@ func (s *sender) tick() error {
 }
 
 func (s *sender) commit(done bool) error {
-	s.attempted, s.writer.Source = s.sent, s.source.TopicID.String()
-	if s.failure = s.writer.Commit(s.plan.encode(), done); s.failure != nil {
+	states := make([]string, len(s.routes))
+	for i, r := range s.routes {
+		r.attempted, states[i] = r.sent, r.plan.encode()
+	}
+	if s.failure = s.writer.Commit(states, done); s.failure != nil {
 		return s.failure
 	}
-	if s.sent.records > s.committed.records && s.follower != nil {
+	if s.uncommitted && s.follower != nil {
 		s.pace.committed(s.writer.Ends())
 	} else if s.changed && s.follower == nil && !done {
 		s.noteEstimate()
 	}
-	s.changed, s.lastCommit, s.flushed, s.committed = false, time.Now(), s.sent, s.sent
-	s.publish(done)
+	s.changed, s.uncommitted, s.lastCommit, s.unflushed = false, false, time.Now(), tally{}
+	for _, r := range s.routes {
+		r.committed = r.sent
+		r.publish(done)
+	}
 	return nil
 }
 
 // publish puts what is committed into the result.
-func (s *sender) publish(done bool) {
-	r, t := &s.result, &s.committed
-	r.Records, r.Bytes, r.Missing, r.Done = t.records, t.bytes, s.plan.Missing, done
-	r.OutOfOrder = t.disorder.late.count + t.disorder.early.count
+func (r *route) publish(done bool) {
+	result, t := &r.result, &r.committed
+	result.Records, result.Bytes, result.Missing, result.Done = t.records, t.bytes, r.plan.Missing, done
+	result.OutOfOrder = t.disorder.late.count + t.disorder.early.count
 }

@@ -1,7 +1,9 @@
 package replay
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -13,8 +15,9 @@ import (
 	"github.com/firnlog/firn/table/source"
 )
 
-// openSource sets j.source, which outlasts an outage of the producer's timeout. Unless it fails, call closeSource.
-func (j *job) openSource(topic string) (err error) {
+// openSources adds a route for each topic. Its source outlasts an outage of the producer's timeout. Call closeSources
+// even if it fails.
+func (j *job) openSources(topics []string) (err error) {
 	from, stderr := j.from, j.cmd.ErrOrStderr()
 	if err = from.Check(); err == nil {
 		from.Offsets, err = records.ParseOffsetRange(from.Offset, time.Now())
@@ -25,76 +28,90 @@ func (j *job) openSource(topic string) (err error) {
 	cli.NoteTimeRange(stderr, from.Offsets)
 	from.Brokers.UnreachableTimeout = max(from.Brokers.UnreachableTimeout, j.sending.Timeout)
 	var telling sync.Mutex
-	j.source = from.NewSource(func(format string, args ...any) {
+	note := func(format string, args ...any) {
 		telling.Lock()
 		defer telling.Unlock()
 		fmt.Fprintf(stderr, "firn: %s\n", fmt.Sprintf(format, args...))
-	})
-	if err = j.source.Open(topic); err == nil {
-		err = j.source.CheckPartitions()
 	}
-	if err != nil {
-		j.source.Close()
+	for _, topic := range slices.Compact(slices.Sorted(slices.Values(topics))) {
+		r := j.addRoute(topic, from.NewSource(note))
+		if err = r.source.Open(topic); err == nil {
+			err = r.source.CheckPartitions()
+		}
+		if err != nil {
+			return err
+		}
+	}
+	j.ctx = j.routes[0].source.Ctx
+	return nil
+}
+
+func (j *job) closeSources() {
+	for _, r := range j.routes {
+		r.source.Pin.Release(r.source.Ctx)
+		r.source.Close()
+	}
+}
+
+// renewPins is reader.Pin.Renew for all sources.
+func (j *job) renewPins() (err error) {
+	for _, r := range j.routes {
+		err = cmp.Or(err, r.source.Pin.Renew(j.ctx))
 	}
 	return err
 }
 
-func (j *job) closeSource() {
-	j.source.Pin.Release(j.source.Ctx)
-	j.source.Close()
-}
-
-// newPlan sets j.plan for a new replay, by resolving the selected partitions, offsets and times to offset ranges. If
+// newPlan sets r.plan for a new replay, by resolving the selected partitions, offsets and times to offset ranges. If
 // the selection moves, it keeps the empty ones too, because the next run continues at their ends.
-func (j *job) newPlan() error {
-	if j.windowErr != nil {
-		return cli.UsageError(j.cmd, j.windowErr)
+func (r *route) newPlan() error {
+	if r.windowErr != nil {
+		return cli.UsageError(r.cmd, r.windowErr)
 	}
-	if j.source.Client == nil {
-		j.note("without a broker, the replay has only the records that are in remote segments")
+	if r.source.Client == nil {
+		r.note("without a broker, the replay has only the records that are in remote segments")
 	}
-	j.source.Batches.Window = j.filter.Window
-	wanted, err := j.source.Wanted(reader.Resolving{CountRecords: true})
+	r.source.Batches.Window = r.filter.Window
+	wanted, err := r.source.Wanted(reader.Resolving{CountRecords: true})
 	if err != nil {
 		return err
 	}
-	j.plan = plan{Version: planVersion, Window: j.filter.Window, NoBroker: j.source.Client == nil}
-	if j.copySchemas != "" {
-		j.plan.Version, j.plan.CopySchemas = laterPlanVersion, j.copySchemas
+	r.plan = plan{Version: planVersion, Window: r.filter.Window, NoBroker: r.source.Client == nil}
+	if r.copySchemas != "" {
+		r.plan.Version, r.plan.CopySchemas = laterPlanVersion, r.copySchemas
 	}
-	if j.moves() {
-		j.plan.Began = j.began.Truncate(time.Millisecond).UTC()
+	if r.moves() {
+		r.plan.Began = r.began.Truncate(time.Millisecond).UTC()
 	}
-	if j.repartition && j.target != nil {
-		j.plan.Repartition = j.target.Partitions
+	if r.repartition && r.target != nil {
+		r.plan.Repartition = r.target.Partitions
 	}
-	j.logStarts = map[int32]int64{}
+	r.logStarts = map[int32]int64{}
 	for _, w := range wanted {
-		if j.logStarts[w.Partition] = w.LogStart; w.From < w.To || !j.plan.Began.IsZero() {
-			j.plan.Spans = append(j.plan.Spans, span{w.Partition, w.From, w.From, w.To, kafka.NoLeaderEpoch})
+		if r.logStarts[w.Partition] = w.LogStart; w.From < w.To || !r.plan.Began.IsZero() {
+			r.plan.Spans = append(r.plan.Spans, span{w.Partition, w.From, w.From, w.To, kafka.NoLeaderEpoch})
 		}
 	}
-	return j.addEpochs()
+	return r.addEpochs()
 }
 
 // addEpochs stores in each span the leader epoch of its last record, so that checkSource can later detect lost records.
-func (j *job) addEpochs() error {
-	ctx := j.source.Ctx
-	logs, err := j.source.LeaderEpochs(ctx)
+func (r *route) addEpochs() error {
+	ctx := r.source.Ctx
+	logs, err := r.source.LeaderEpochs(ctx)
 	if err == nil {
-		logs, err = j.source.LogEpochs(ctx, logs)
+		logs, err = r.source.LogEpochs(ctx, logs)
 	}
 	if err != nil {
 		return err
 	}
 	newest, spans := map[int32]int32{}, map[int32]*span{}
-	for i, s := range j.plan.Spans {
+	for i, s := range r.plan.Spans {
 		if epoch, known := logs[s.partition]; known {
-			newest[s.partition], spans[s.partition] = epoch, &j.plan.Spans[i]
+			newest[s.partition], spans[s.partition] = epoch, &r.plan.Spans[i]
 		}
 	}
 	reached := func(partition int32, traced epochs.History) bool { return traced[0].StartOffset < spans[partition].end }
-	traced, err := records.EpochEnds(j.source.EpochEnds).Trace(ctx, newest, reached)
+	traced, err := records.EpochEnds(r.source.EpochEnds).Trace(ctx, newest, reached)
 	for partition, history := range traced {
 		spans[partition].epoch = history[0].Epoch
 	}
@@ -104,19 +121,19 @@ func (j *job) addEpochs() error {
 // checkSource uses leader epochs to detect whether the source has lost planned records, whose offsets may now hold
 // different records. from maps each partition to the first offset to check. A loss is an error unless --allow-missing
 // is set, in which case the partition's span is shortened.
-func (j *job) checkSource(from map[int32]int64) error {
+func (r *route) checkSource(from map[int32]int64) error {
 	asked := map[int32]int32{}
-	for _, s := range j.plan.Spans {
+	for _, s := range r.plan.Spans {
 		if first, read := from[s.partition]; read && first < s.end && s.epoch >= 0 {
 			asked[s.partition] = int32(s.epoch)
 		}
 	}
-	ends, err := j.source.EpochEnds(j.source.Ctx, asked)
+	ends, err := r.source.EpochEnds(r.source.Ctx, asked)
 	if err != nil {
 		return err
 	}
-	for i := range j.plan.Spans {
-		s := &j.plan.Spans[i]
+	for i := range r.plan.Spans {
+		s := &r.plan.Spans[i]
 		kept, known := ends[s.partition]
 		if !known || kept.Covers(s.epoch, s.end) {
 			continue
@@ -126,7 +143,7 @@ func (j *job) checkSource(from map[int32]int64) error {
 		if kept.Epoch >= s.epoch {
 			lost.From = max(lost.From, kept.EndOffset)
 		}
-		if err := j.skip(lost, "lost, as in a restore or an unclean election"); err != nil {
+		if err := r.skip(lost, "lost, as in a restore or an unclean election"); err != nil {
 			return err
 		}
 		s.end = lost.From
@@ -136,35 +153,26 @@ func (j *job) checkSource(from map[int32]int64) error {
 
 // skip handles planned offsets that the source no longer has. With --allow-missing it reports and counts them;
 // otherwise it returns an error.
-func (j *job) skip(missing source.Range, cause string) error {
-	text := fmt.Sprintf("since the replay began, %s of topic %s were %s", missing, j.source.Topic, cause)
-	if !j.allowMissing {
+func (r *route) skip(missing source.Range, cause string) error {
+	text := fmt.Sprintf("since the replay began, %s of topic %s were %s", missing, r.source.Topic, cause)
+	if !r.allowMissing {
 		return fmt.Errorf("%s: --allow-missing continues without them", text)
 	}
-	j.note(text)
-	j.plan.Missing += missing.To - missing.From
+	r.note(text)
+	r.plan.Missing += missing.To - missing.From
 	return nil
 }
 
 // prepareSource pins the records that the plan has left, and looks up the filter's exact values in the index.
-func (j *job) prepareSource() error {
-	j.source.Pin.Release(j.source.Ctx)
-	j.source.Batches.Window = j.plan.Window
-	if err := j.source.TakePin(j.plan.pending()); err != nil {
-		return err
-	}
+func (r *route) prepareSource() error {
+	r.source.Batches.Window = r.plan.Window
 	var left []source.Range
-	for _, s := range j.plan.Spans {
+	for _, s := range r.plan.Spans {
 		left = append(left, source.Range{Partition: s.partition, From: s.next, To: s.end})
 	}
-	chosen, err := j.newSelector()
-	if err != nil {
-		return err
-	}
-	j.lookedUp = chosen
-	scope, err := j.source.Batches.Find(j.source.Ctx, chosen.Lookup(j.source.Topic), left)
-	if note := scope.Note(); note != "" && err == nil {
-		j.say(note)
+	note, err := r.source.Prepare(left, r.tester.Lookup(r.source.Topic))
+	if note != "" && err == nil {
+		r.say(r.label(note))
 	}
 	return err
 }

@@ -37,12 +37,13 @@ func (s truncated) EpochEnds(ctx context.Context, asked map[int32]int32) (map[in
 // replayTruncated replays the topic t as a truncated source.
 func (s *site) replayTruncated(flags string, end int64) (err error) {
 	j := s.jobAt(time.Now(), flags)
-	err = j.openSource("t")
-	s.must(err)
-	defer j.closeSource()
-	source := truncated{j.source.Log, j.source.Lineage, end}
-	j.source.Log, j.source.Lineage = source, source
-	s.must(j.findTarget())
+	defer j.closeSources()
+	s.must(j.openSources([]string{"t"}))
+	s.must(j.prepareSelection())
+	r := j.routes[0]
+	source := truncated{r.source.Log, r.source.Lineage, end}
+	r.source.Log, r.source.Lineage = source, source
+	s.must(r.findTarget())
 	_, err = j.replay()
 	return err
 }

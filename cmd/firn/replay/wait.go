@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/firnlog/firn/cmd/firn/scan"
 	"github.com/firnlog/firn/internal/records"
 	"github.com/firnlog/firn/internal/retry"
 )
@@ -19,8 +20,8 @@ const (
 )
 
 // awaitStep waits until the record at first may be sent, and returns the end of the records that may go with it.
-func (s *sender) awaitStep(c *chunk, first int) (end int, err error) {
-	if err := s.awaitPace(c.origins[first].due); err != nil {
+func (s *sender) awaitStep(c *scan.Chunk, first int) (end int, err error) {
+	if err := s.awaitPace(c.Origins[first].Due); err != nil {
 		return 0, err
 	}
 	room := s.writer.Room()
@@ -30,33 +31,34 @@ func (s *sender) awaitStep(c *chunk, first int) (end int, err error) {
 		}
 		room = s.writer.Room()
 	}
-	most, cost := s.rate.step(c.records[first:], room)
-	if s.scratch != nil {
-		most = s.pace.allows(c.origins[first:first+most], time.Now())
-		_, cost = s.rate.step(c.records[first:first+most], room)
+	most, cost := s.rate.step(c.Records[first:], room)
+	if s.reading.Merges() {
+		most = s.pace.allows(c.Origins[first:first+most], time.Now())
+		_, cost = s.rate.step(c.Records[first:first+most], room)
 	}
 	if err := s.awaitRate(cost); err != nil {
 		return 0, err
 	}
-	if err := s.source.Pin.Renew(s.source.Ctx); err != nil {
+	if err := s.renewPins(); err != nil {
 		return 0, err
 	}
-	if s.scratch != nil {
-		s.noteSent(c.origins[first : first+most])
+	if s.reading.Merges() {
+		s.noteSent(c.Origins[first : first+most])
 	}
 	return first + most, nil
 }
 
 // noteSent advances the event time over records of a merge.
-func (s *sender) noteSent(origins []origin) {
+func (s *sender) noteSent(origins []scan.Origin) {
 	now := time.Now()
 	for _, from := range origins {
-		s.pace.advance(from.due, now)
+		s.pace.advance(from.Due, now)
 		clock := s.pace.clock
 		if clock == atOnce {
-			clock = min(from.timestamp, s.latestTime())
+			clock = min(from.Timestamp, scan.LatestTime(s.began))
 		}
-		s.sent.disorder.add(s.plan.Spans[from.span].partition, from, clock, s.pace.lead)
+		l := s.lanes[from.Span]
+		l.route.sent.disorder.add(l.span.partition, from, clock, s.pace.lead)
 	}
 }
 
@@ -82,17 +84,17 @@ func (s *sender) awaitRate(cost int64) error {
 		return nil
 	}
 	defer s.estimate.wait(byRate, time.Now())
-	for s.source.Ctx.Err() == nil {
+	for s.ctx.Err() == nil {
 		if err := s.tick(); err != nil {
 			return err
 		}
-		ctx, cancel := context.WithTimeout(s.source.Ctx, transactionInterval)
+		ctx, cancel := context.WithTimeout(s.ctx, transactionInterval)
 		_, err := s.bucket.Spend(ctx, cost)
 		if cancel(); err == nil {
 			return nil
 		}
 	}
-	return context.Cause(s.source.Ctx)
+	return context.Cause(s.ctx)
 }
 
 // awaitPace waits until the group and --speed allow a record.
@@ -116,7 +118,7 @@ func (s *sender) awaitPace(due int64) error {
 
 // awaitGroup commits, because the group cannot read an open transaction, and waits until the lead allows a record.
 func (s *sender) awaitGroup(due int64) error {
-	if s.sent.records > s.committed.records {
+	if s.uncommitted {
 		if err := s.commit(false); err != nil {
 			return err
 		}
@@ -147,8 +149,8 @@ func (s *sender) sleep(pause time.Duration) error {
 	if err := s.tick(); err != nil {
 		return err
 	}
-	if retry.Sleep(s.source.Ctx, pause) != nil {
-		return context.Cause(s.source.Ctx)
+	if retry.Sleep(s.ctx, pause) != nil {
+		return context.Cause(s.ctx)
 	}
 	return nil
 }

@@ -1,4 +1,4 @@
-package replay
+package scan
 
 import (
 	"cmp"
@@ -20,10 +20,10 @@ const (
 )
 
 // merge interleaves the source partitions by the due times of their records. It only ever takes a partition's next
-// record, so the order within a partition does not change, and the plan's offsets describe all progress.
+// record, so the order within a partition does not change, and offsets describe all progress.
 type merge struct {
-	scan
-	out  chan<- *chunk
+	*Scan
+	out  chan<- *Chunk
 	pool *spill.Pool
 
 	lanes   []*lane
@@ -37,23 +37,23 @@ type merge struct {
 	yield    yield // of all refills
 
 	reader, headReader spill.Reader
-	chunk              *chunk
+	chunk              *Chunk
 	current            kgo.Record
 }
 
 // merged sends the records of the spans to out, in the order of time.
-func (s scan) merged(ctx context.Context, spans []span, out chan<- *chunk) error {
-	m := &merge{scan: s, out: out, refilled: make(chan *refill, readers)}
+func (s *Scan) merged(ctx context.Context, spans []Span, out chan<- *Chunk) error {
+	m := &merge{Scan: s, out: out, refilled: make(chan *refill, readers)}
 	var err error
 	if m.pool, err = s.scratch.open(); err != nil {
 		return err
 	}
 	defer m.pool.Close()
 	for i, one := range spans {
-		if one.next < one.end {
+		if one.Next < one.End {
 			m.lanes = append(m.lanes, &lane{
-				index: i, partition: one.partition, unread: one, heads: m.pool.NewQueue(), bodies: m.pool.NewQueue(),
-				lastDue: atOnce, lookahead: lookahead{clock: atOnce},
+				index: i, topic: one.Name, partition: one.Partition, unread: one,
+				heads: m.pool.NewQueue(), bodies: m.pool.NewQueue(), lastDue: AtOnce, lookahead: lookahead{clock: AtOnce},
 			})
 		}
 	}
@@ -84,7 +84,7 @@ func (m *merge) collect(ctx context.Context) error {
 		m.active, m.promised = m.active-1, m.promised-r.bytes
 		m.yield = yield{m.yield.offsets + l.yield.offsets, m.yield.bytes + l.yield.bytes}
 		l.queued, l.lastQueued, l.lastDue, l.refilling = l.queued+r.queued, r.queued, max(l.lastDue, r.last.due), false
-		if l.exhausted = l.unread.next >= l.unread.end; l.merging || l.queued == 0 {
+		if l.exhausted = l.unread.Next >= l.unread.End; l.merging || l.queued == 0 {
 			continue
 		}
 		if err := m.loadHead(l); err != nil {
@@ -110,7 +110,8 @@ func (m *merge) startRefills(ctx context.Context) {
 			return
 		}
 		r := &refill{
-			job: m.job, lane: l, bytes: bytes, to: to, last: head{kind: headSkipped, due: atOnce}, oldest: math.MaxInt64,
+			Scan: m.Scan, lane: l, bytes: bytes, to: to, oldest: math.MaxInt64,
+			last:   head{kind: headSkipped, due: AtOnce},
 			heads:  spill.Writer{Queue: l.heads, BlockBytes: headBlockBytes},
 			bodies: spill.Writer{Queue: l.bodies, BlockBytes: m.reader.BlockBytes},
 		}
@@ -140,7 +141,7 @@ func (m *merge) neediest() int {
 // sizeRefill returns the scratch space for the next refill of a lane, and the offset at which it should end.
 func (m *merge) sizeRefill(position int) (bytes, to int64) {
 	l, lanes := m.lanes[position], int64(len(m.lanes))
-	expected, rest := cmp.Or(l.yield, m.yield), l.unread.end-l.unread.next
+	expected, rest := cmp.Or(l.yield, m.yield), l.unread.End-l.unread.Next
 	bytes = m.scratch.refillBytes(m.scratch.bytes-m.pool.Used()-m.promised, lanes)
 	if l.yield == (yield{}) {
 		first := m.scratch.firstRefillBytes(int64(position), lanes)
@@ -149,7 +150,7 @@ func (m *merge) sizeRefill(position int) (bytes, to int64) {
 		}
 		bytes = min(bytes, first)
 	}
-	return bytes, l.unread.next + min(expected.offsetsFor(bytes), rest)
+	return bytes, l.unread.Next + min(expected.offsetsFor(bytes), rest)
 }
 
 func (m *merge) loadHead(l *lane) error {
@@ -161,7 +162,7 @@ func (m *merge) loadHead(l *lane) error {
 }
 
 // sendChunk takes the oldest heads until a chunk is full or a lane is empty. A head without a record and the end of a
-// span also end the chunk, because the sender handles those only for a chunk's last span.
+// span also end the chunk, because the caller handles those only for a chunk's last span.
 func (m *merge) sendChunk(ctx context.Context) error {
 	m.chunk = m.newChunk()
 	for more := true; more; {
@@ -187,17 +188,17 @@ func (m *merge) sendChunk(ctx context.Context) error {
 // take adds a lane's head to the chunk.
 func (m *merge) take(l *lane) error {
 	h, c := l.head, m.chunk
-	switch c.span, c.next = l.index, h.next; h.kind {
+	switch c.Span, c.Next = l.index, h.next; h.kind {
 	case headSkipped:
 	case headDeleted:
-		c.deleted = &source.GapError{Range: source.Range{Partition: l.partition, From: h.from, To: h.next}}
+		c.Deleted = &source.GapError{Range: source.Range{Partition: l.partition, From: h.from, To: h.next}}
 	case headRecord:
 		entry, err := m.reader.Next(l.bodies)
 		if err != nil {
 			return err
 		}
 		(*decoder)(&entry).record(&m.current)
-		m.current.Partition, m.current.Offset = l.partition, h.next-1
+		m.current.Topic, m.current.Partition, m.current.Offset = l.topic, l.partition, h.next-1
 		c.add(&m.current, l.index, h.due)
 	}
 	return nil

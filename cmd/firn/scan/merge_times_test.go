@@ -1,4 +1,4 @@
-package replay
+package scan
 
 import (
 	"regexp"
@@ -50,7 +50,7 @@ func TestMergeDoesNotSendPunctualRecordsEarlyBeforeALateBurst(t *testing.T) {
 		}
 	})
 	for name, filter := range map[string]records.Filter{"all": {}, "only good": {Key: regexp.MustCompile("good")}} {
-		if dropped, all := h.merge(t, filter, 16<<20).droppedByAJob(defaultLead); dropped > 0 {
+		if dropped, all := h.merge(t, filter, 16<<20).droppedByAJob(DefaultLead); dropped > 0 {
 			t.Errorf("%s: a job drops %d of %d punctual records", name, dropped, all)
 		}
 	}
@@ -58,7 +58,7 @@ func TestMergeDoesNotSendPunctualRecordsEarlyBeforeALateBurst(t *testing.T) {
 
 func TestMergeDoesNotDelayAPartitionBehindOneFutureRecord(t *testing.T) {
 	h := busyAndQuiet(func(h *history) { h.add(0, kgo.Record{Key: []byte("future"), Timestamp: minute(500_000)}) })
-	if dropped, all := h.merge(t, records.Filter{}, 16<<20).droppedByAJob(defaultLead); dropped > 0 {
+	if dropped, all := h.merge(t, records.Filter{}, 16<<20).droppedByAJob(DefaultLead); dropped > 0 {
 		t.Errorf("a job that ignores the future record drops %d of %d punctual records", dropped, all)
 	}
 }
@@ -74,7 +74,7 @@ func TestMergeIsNotDelayedByFutureRecordsThatUntilLeavesOut(t *testing.T) {
 		}
 	}
 	filter := records.Filter{Window: records.Window{Until: minute(2000)}}
-	if dropped, all := h.merge(t, filter, 16<<20).droppedByAJob(defaultLead); dropped > 0 {
+	if dropped, all := h.merge(t, filter, 16<<20).droppedByAJob(DefaultLead); dropped > 0 {
 		t.Errorf("the selected records are in perfect order, but a job drops %d of %d", dropped, all)
 	}
 }
@@ -85,7 +85,7 @@ func TestMergeOrdersRecordsOfAClockThatIsHoursAhead(t *testing.T) {
 		at := time.UnixMilli(2 * someTime).Add(time.Duration(n-15*60) * time.Minute)
 		h.add(n%4, kgo.Record{Key: []byte("good"), Timestamp: at})
 	}
-	if dropped, all := h.merge(t, records.Filter{}, 16<<20).droppedByAJob(defaultLead); dropped > 0 {
+	if dropped, all := h.merge(t, records.Filter{}, 16<<20).droppedByAJob(DefaultLead); dropped > 0 {
 		t.Errorf("every partition is in perfect order, but a job drops %d of %d", dropped, all)
 	}
 }

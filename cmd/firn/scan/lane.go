@@ -1,11 +1,10 @@
-package replay
+package scan
 
 import (
 	"context"
 	"encoding/binary"
 	"errors"
 	"math"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -27,12 +26,13 @@ var errRefilled = errors.New("the refill is complete")
 // lane buffers the records of one source partition in scratch space. The merge orders the lanes by their heads, which
 // are kept apart from the records, so that a large record is in memory only when its turn has come.
 type lane struct {
-	index         int // into plan.Spans
+	index         int // into the spans
+	topic         string
 	partition     int32
 	heads, bodies *spill.Queue
 
 	// These belong to the refill while one is running.
-	unread    span // next is the first offset that no refill has read
+	unread    Span // Next is the first offset that no refill has read
 	lookahead lookahead
 	yield     yield // of the last refill
 
@@ -85,37 +85,35 @@ func (y yield) offsetsFor(bytes int64) int64 {
 
 // refill reads the next records of a lane into scratch space.
 type refill struct {
-	*job
+	*Scan
 	lane  *lane
 	bytes int64 // the scratch space to fill
 	// Where to stop reading. An estimated end wastes less than a stopped read, which has downloaded ahead.
 	to            int64
 	heads, bodies spill.Writer
 
-	queued    int
-	last      head  // the last one that was queued or skipped
-	oldest    int64 // the lowest due time, other than atOnce
-	err       error
-	records   int // that were read
-	readBytes int
-	entry     []byte
+	queued  int
+	last    head  // the last one that was queued or skipped
+	oldest  int64 // the lowest due time, other than AtOnce
+	err     error
+	records int // that were read
+	reader  Reader
+	entry   []byte
 }
 
 func (r *refill) run(ctx context.Context) error {
 	l := r.lane
-	from, reader := l.unread.next, recordReader{job: r.job, span: l.unread}
-	gap, err := reader.read(ctx, r.to, func(batch record.Batch) error {
-		r.readBytes += len(batch)
-		return reader.each(batch, r.add)
-	})
+	from, reader := l.unread.Next, &r.reader
+	reader.Span = l.unread
+	gap, err := reader.Read(ctx, r.to, r.add)
 	if err != nil && !errors.Is(err, errRefilled) {
 		return err
 	}
-	l.unread.next = reader.next
+	l.unread.Next = reader.Next
 	if err := r.finish(gap); err != nil {
 		return err
 	}
-	l.yield = yield{l.unread.next - from, r.stored()}
+	l.yield = yield{l.unread.Next - from, r.stored()}
 	return nil
 }
 
@@ -133,29 +131,26 @@ func (r *refill) add(current *kgo.Record, selected bool) error {
 	if err := r.release(lookaheadRecords); err != nil {
 		return err
 	}
-	if r.stored() > r.bytes+r.bytes/8 || r.readBytes > refillReadBytes {
+	if r.stored() > r.bytes+r.bytes/8 || r.reader.bytes > refillReadBytes {
 		return errRefilled
 	}
 	return nil
 }
 
-// eventTime returns a record's timestamp, or atOnce if that cannot be its place in the replay.
-func (j *job) eventTime(record *kgo.Record) int64 {
-	ms := record.Timestamp.UnixMilli()
-	if ms == noTimestamp || ms < -maxTimestampMs || ms > j.latestTime() || !j.plan.Window.Contains(ms) {
-		return atOnce
+// eventTime returns a record's timestamp, or AtOnce if that cannot be its place in the merge.
+func (r *refill) eventTime(current *kgo.Record) int64 {
+	ms := current.Timestamp.UnixMilli()
+	if ms == record.NoTimestamp || ms < -MaxTimestampMs || ms > r.latestTime || !r.lane.unread.Window.Contains(ms) {
+		return AtOnce
 	}
 	return ms
 }
-
-// latestTime returns the highest timestamp that a real event can have. Some producers write their local time as UTC.
-func (j *job) latestTime() int64 { return j.began.Add(24 * time.Hour).UnixMilli() }
 
 // release decides the due times of all but the last keep records that were read, and queues the selected ones.
 func (r *refill) release(keep int) error {
 	for ahead := &r.lane.lookahead; ahead.size > keep; {
 		record, due := ahead.pop(r.lead.Milliseconds())
-		if due != atOnce {
+		if due != AtOnce {
 			r.oldest = min(r.oldest, due)
 		}
 		if r.last = (head{kind: headSkipped, due: due, next: record.offset + 1}); record.selected {
@@ -178,16 +173,16 @@ func (r *refill) finish(gap *source.GapError) error {
 	unread := r.lane.unread
 	// The last records wait for the next refill to show what follows them, unless they are most of this one.
 	keep := min(lookaheadRecords, r.records/2)
-	if gap != nil || unread.next >= unread.end {
+	if gap != nil || unread.Next >= unread.End {
 		keep = 0
 	}
 	err := r.release(keep)
 	switch {
 	case err != nil:
 	case gap != nil:
-		err = r.queue(head{kind: headDeleted, due: atOnce, from: gap.From, next: gap.To})
-	case keep == 0 && r.last.next < unread.next:
-		err = r.queue(head{kind: headSkipped, due: atOnce, next: unread.next})
+		err = r.queue(head{kind: headDeleted, due: AtOnce, from: gap.From, next: gap.To})
+	case keep == 0 && r.last.next < unread.Next:
+		err = r.queue(head{kind: headSkipped, due: AtOnce, next: unread.Next})
 	case r.last.kind == headSkipped && r.last.next > 0:
 		// The last records could be from the future, and would then delay the partition although they are not sent.
 		r.last.due = min(r.last.due, r.oldest)

@@ -1,4 +1,4 @@
-package replay
+package scan
 
 import (
 	"fmt"
@@ -28,7 +28,7 @@ func TestScratchTakesAtMostHalfOfTheFreeSpace(t *testing.T) {
 	} {
 		found, said, err := scratchIn(smallDisk{vfs.OS(), c.free}, t.TempDir(), c.partitions)
 		if err != nil {
-			found, said = &scratch{}, fmt.Sprint(err)
+			found, said = &Scratch{}, fmt.Sprint(err)
 		}
 		if found.bytes != c.want || !strings.Contains(said, c.says) || (said == "") != (c.says == "") {
 			t.Errorf("%+v: got %d bytes and %q", c, found.bytes, said)

@@ -1,4 +1,4 @@
-package replay
+package scan
 
 import (
 	"bytes"
@@ -15,7 +15,7 @@ import (
 
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/broker/record/selector"
-	"github.com/firnlog/firn/cmd/firn/reader"
+	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/records"
 	"github.com/firnlog/firn/internal/vfs"
 	"github.com/firnlog/firn/table/source"
@@ -37,8 +37,8 @@ func timed(seconds ...[]int64) *history {
 	for partition, times := range seconds {
 		for _, second := range times {
 			at := time.UnixMilli(someTime + 1000*second)
-			if second == noTimestamp {
-				at = time.UnixMilli(noTimestamp)
+			if second == record.NoTimestamp {
+				at = time.UnixMilli(record.NoTimestamp)
 			}
 			h.add(partition, kgo.Record{Timestamp: at, Key: fmt.Append(nil, second)})
 		}
@@ -48,6 +48,7 @@ func timed(seconds ...[]int64) *history {
 
 func (h *history) add(partition int, r kgo.Record) {
 	r.Partition, r.Offset = int32(partition), int64(len(h.partitions[partition]))
+	r.LeaderEpoch, r.ProducerID, r.ProducerEpoch = int32(r.Offset/100), -1, -1
 	h.partitions[partition] = append(h.partitions[partition], r)
 }
 
@@ -66,7 +67,9 @@ func (h *history) Read(_ context.Context, wanted source.Reading, visit func(reco
 		}
 		builder := record.NewBuilder(options)
 		builder.Append(r.Timestamp.UnixMilli(), r.Key, r.Value, headers...)
-		if err := visit(builder.Build()); err != nil {
+		batch := builder.Build()
+		batch.SetLeaderEpoch(kafka.LeaderEpoch(r.LeaderEpoch))
+		if err := visit(batch); err != nil {
 			return err
 		}
 	}
@@ -107,33 +110,35 @@ type mergeResult struct {
 // that has no record, like a transaction marker.
 func (h *history) merge(t *testing.T, filter records.Filter, bytes int64) *mergeResult {
 	t.Helper()
-	j := &job{
-		request: &request{lead: defaultLead}, source: &reader.Source{Log: h, Ctx: t.Context()}, filter: selector.Criteria{Filter: filter},
-		began: time.UnixMilli(2 * someTime),
+	selection, err := selector.New(selector.Criteria{Filter: filter}, selector.Options{})
+	if err != nil {
+		t.Fatal(err)
 	}
+	topic := &Topic{Log: h, Window: filter.Window, NewMatch: func() (Match, error) { return selection.Match, nil }}
+	var spans []Span
 	for partition, all := range h.partitions {
-		j.plan.Spans = append(j.plan.Spans, span{partition: int32(partition), end: int64(len(all) + partition%2)})
+		spans = append(spans, Span{Topic: topic, Partition: int32(partition), End: int64(len(all) + partition%2)})
 	}
-	j.plan.Window = filter.Window
 	got := &mergeResult{}
-	err := j.newScan(&scratch{measuredFS{vfs.OS(), &got.scratchBytes}, t.TempDir(), bytes}).Run(func(c *chunk) error {
-		for i, from := range c.origins {
-			at := &j.plan.Spans[from.span]
-			if from.offset < at.next || from.offset+1 >= at.end && (from.span != c.span || i < len(c.origins)-1) {
-				return fmt.Errorf("offset %d of span %+v is out of place", from.offset, *at)
+	s := New(&Scratch{measuredFS{vfs.OS(), &got.scratchBytes}, t.TempDir(), bytes}, DefaultLead, time.UnixMilli(2*someTime))
+	err = s.Run(t.Context(), slices.Clone(spans), func(c *Chunk) error {
+		for i, from := range c.Origins {
+			at := &spans[from.Span]
+			if from.Offset < at.Next || from.Offset+1 >= at.End && (from.Span != c.Span || i < len(c.Origins)-1) {
+				return fmt.Errorf("offset %d of span %+v is out of place", from.Offset, *at)
 			}
-			at.next, got.dues = from.offset+1, append(got.dues, from.due)
+			at.Next, got.dues = from.Offset+1, append(got.dues, from.Due)
 		}
-		if got.records = append(got.records, c.records...); c.deleted != nil {
-			got.deleted = append(got.deleted, c.deleted.Range)
+		if got.records = append(got.records, c.Records...); c.Deleted != nil {
+			got.deleted = append(got.deleted, c.Deleted.Range)
 		}
-		if c.next < j.plan.Spans[c.span].next {
-			return fmt.Errorf("span %d goes back to %d", c.span, c.next)
+		if c.Next < spans[c.Span].Next {
+			return fmt.Errorf("span %d goes back to %d", c.Span, c.Next)
 		}
-		j.plan.Spans[c.span].next = c.next
+		spans[c.Span].Next = c.Next
 		return nil
 	}, func() error { return nil })
-	if left := j.plan.pending(); err != nil || len(left) > 0 {
+	if left := slices.DeleteFunc(spans, func(s Span) bool { return s.Next >= s.End }); err != nil || len(left) > 0 {
 		t.Fatalf("the merge has left %v: %v", left, err)
 	}
 	return got
