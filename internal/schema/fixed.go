@@ -17,7 +17,7 @@ import (
 const (
 	// MaxFixedBytes limits the schema text in a Fixed. It holds a thousand versions of a wide table.
 	MaxFixedBytes = 32 << 20
-	// maxFixedMisses limits the unknown ids in a Fixed. Binary data that starts with a zero byte can seem to have millions.
+	// maxFixedMisses limits the unknown ids in a Fixed. Binary data with a leading zero byte can seem to have millions.
 	maxFixedMisses = 1000
 )
 
