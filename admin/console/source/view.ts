@@ -803,6 +803,17 @@ export type PackEstimate = {
   objects: number;
   bytes: number;
   packed_bytes: number;
+  read_bytes: number;
+  cost: number;
+  monthly_saving: number;
+  currency: string;
+  advice: (PackAdvice | null);
+};
+
+export type PackAdvice = {
+  codec: string;
+  setting: string;
+  saving: number;
 };
 
 export type Packing = {
