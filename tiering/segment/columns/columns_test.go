@@ -3,6 +3,7 @@ package columns
 import (
 	"bytes"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"math"
 	"math/rand/v2"
@@ -185,6 +186,39 @@ func TestJoiningStopsAtTheLimitOfAChunk(t *testing.T) {
 	})
 	if len(j.out) < MaxBytes || used > 8*MaxBytes {
 		t.Errorf("%d bytes were joined in %d bytes of memory", len(j.out), used)
+	}
+}
+
+// Bytes that a null text discarded would count towards no limit, so a small chunk could take hours.
+func TestANullTextHasNoBytes(t *testing.T) {
+	for literal, want := range map[string]error{"": nil, "discarded": errMalformed} {
+		var out layout
+		for stream := range streams {
+			out.part(map[int][]byte{
+				streamItem: {2 * itemRecords}, streamCount: {2}, streamTimestamp: {0}, streamOffset: {0}, streamHeaders: {0},
+			}[stream])
+		}
+		out.number(0)
+		for range roots {
+			out.number(1)
+			out.directory = append(appendText(out.directory, []byte(literal)), targetNull, 0)
+		}
+		parts := append(appendText(nil, out.directory), bytes.Join(out.parts, nil)...)
+		if err := new(Joiner).Join(make([]byte, 7), parts); !errors.Is(err, want) {
+			t.Errorf("with the literal %q: %v", literal, err)
+		}
+	}
+}
+
+func TestTextThatExpandsBeyondTheLimitIsSplitInPart(t *testing.T) {
+	var chunk []byte
+	for random := rand.New(rand.NewPCG(1, 2)); len(chunk) < 1<<20; {
+		chunk = append(chunk, batchOf(record.LZ4, 200, func(int) string {
+			return fmt.Sprintf("%d INFO %s", random.Uint32(), strings.Repeat("the request has succeeded; ", 10))
+		})...)
+	}
+	if _, opaque := new(pair).roundTrip(t, chunk, false); opaque == 0 || opaque > len(chunk)*2/3 {
+		t.Errorf("%d of %d bytes stay opaque", opaque, len(chunk))
 	}
 }
 

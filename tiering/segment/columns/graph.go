@@ -28,6 +28,7 @@ type graph struct {
 	nodes                []*column
 	rest                 *column // takes what a limit keeps from being split
 	edges, places, cells int
+	fixed                int // bytes of text that edges stand for
 }
 
 // column is a node of the graph.
@@ -128,6 +129,7 @@ func (g *graph) add(root int, at *place, data []byte, start int) {
 			}
 			e = &n.edges[n.last]
 		}
+		g.fixed += len(e.literal)
 		if n, start = e.to, start+len(e.literal); n == nil {
 			return
 		}

@@ -200,7 +200,7 @@ func (j *Joiner) appendText(out []byte, root, limit int) []byte {
 		case e.target == targetEnd:
 			return setLength(out, start)
 		default:
-			j.failed = e.target != targetNull
+			j.failed = e.target != targetNull || len(out) > start+2 // no limit would count the discarded bytes
 			return binary.AppendVarint(out[:start], -1)
 		}
 	}

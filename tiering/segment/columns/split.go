@@ -27,6 +27,7 @@ type Splitter struct {
 	records  []byte // all records that were split, decompressed; cells refer to it
 	// effort is the number of bytes that may still be examined without result. It keeps the cost linear in the input.
 	effort     int
+	chunkBytes int
 	strangers  int
 	style      greedy.Style // of the last compressed batch
 	sinceYield int
@@ -52,7 +53,7 @@ func (s *Splitter) Split(chunk []byte, whole bool) (parts [][]byte, size int) {
 		s.streams[i] = s.streams[i][:0]
 	}
 	s.graph.reset(whole)
-	s.expected, s.records, s.effort, s.strangers = expected{}, s.records[:0], 2*MaxBytes, 0
+	s.expected, s.records, s.effort, s.strangers, s.chunkBytes = expected{}, s.records[:0], 2*MaxBytes, 0, len(chunk)
 	done := 0
 	for at := 0; at < len(chunk) && s.effort > 0; {
 		s.worked(1)
@@ -79,6 +80,12 @@ func (s *Splitter) Split(chunk []byte, whole bool) (parts [][]byte, size int) {
 		return nil, 0
 	}
 	return parts, size
+}
+
+// room returns how many more bytes of records can be split. It leaves space in the parts for what stays opaque, unless
+// the fixed text, which is stored only once, has freed enough.
+func (s *Splitter) room() int {
+	return max(MaxBytes-len(s.records)-max(s.chunkBytes-s.graph.fixed, 0), 0)
 }
 
 // layout collects the directory and the other parts.
@@ -186,7 +193,7 @@ func (s *Splitter) decompress(batch record.Batch) (records []byte, _ greedy.Styl
 	if s.strangers++; s.strangers > maxStrangers && s.strangers%maxStrangers != 0 {
 		return nil, 0, false
 	}
-	s.iterator.MaxDecompressed = int64(max(MaxBytes-len(s.records), 1))
+	s.iterator.MaxDecompressed = int64(max(s.room(), 1))
 	if s.iterator.Reset(batch) != nil {
 		s.effort -= int(s.iterator.MaxDecompressed)
 		return nil, 0, false
@@ -207,7 +214,7 @@ func (s *Splitter) decompress(batch record.Batch) (records []byte, _ greedy.Styl
 // and at a record that the Joiner would encode differently.
 func (s *Splitter) parse(data []byte) (size int) {
 	s.parsed, s.texts = s.parsed[:0], s.texts[:0]
-	data = data[:min(len(data), MaxBytes-len(s.records))]
+	data = data[:min(len(data), s.room())]
 	for {
 		c, texts := cursor{data: data, at: size}, len(s.texts)
 		body := c.text()
