@@ -3,6 +3,7 @@ package repack
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"golang.org/x/sync/errgroup"
 
@@ -26,7 +27,7 @@ type Advice struct {
 
 // Advise samples the newest objects of a topic that uses columns. It works on any node.
 func (r *Repacker) Advise(ctx context.Context, topic *image.Topic) (sum Advice, err error) {
-	if !r.options.Packer.InColumns(topic.ID) {
+	if !r.options.Packer.InColumns(topic.ID) || topic.Linked() { // a link copies batches as they are
 		return sum, nil
 	}
 	var found [advicePartitions]Advice
@@ -55,12 +56,13 @@ func (r *Repacker) Advise(ctx context.Context, topic *image.Topic) (sum Advice, 
 	return sum, nil
 }
 
-// recode measures the whole batches at the start of a chunk, up to the size of a chunk after recompression.
+// recode measures the whole batches at the start of a chunk, until they fill a chunk after recompression. That chunk
+// cuts the last batch, which therefore stays opaque, as one in each chunk of an object does.
 func (r *Repacker) recode(ctx context.Context, chunk []byte) (advice Advice, err error) {
 	var recoded []byte
 	it := record.Iterator{MaxDecompressed: 4 * segment.DefaultChunkBytes}
 	size := 0
-	for size < len(chunk) {
+	for size < len(chunk) && len(recoded) < segment.DefaultChunkBytes {
 		r.options.Heavy.Yield()
 		batch, _, err := record.Next(chunk[size:])
 		if err != nil {
@@ -70,19 +72,22 @@ func (r *Repacker) recode(ctx context.Context, chunk []byte) (advice Advice, err
 		if (batch.Codec() == record.Zstd || batch.Codec() == record.Gzip) && it.Reset(batch) == nil {
 			stored, codec = it.InLZ4(), batch.Codec()
 		}
-		if len(recoded)+len(stored) > segment.DefaultChunkBytes {
-			break
-		}
 		recoded, size, advice.Codec = append(recoded, stored...), size+len(batch), max(advice.Codec, codec)
 	}
 	if size == 0 {
 		return advice, nil
 	}
 	before, err := r.codec.StoredSize(ctx, chunk[:size], true)
-	after := before
-	if err == nil && advice.Codec != record.None {
-		after, err = r.codec.StoredSize(ctx, recoded, true)
+	if advice.Bytes = int64(before); err != nil || advice.Codec == record.None {
+		advice.RecodedBytes = advice.Bytes
+		return advice, err
 	}
-	advice.Bytes, advice.RecodedBytes = int64(before), int64(after)
-	return advice, err
+	for part := range slices.Chunk(recoded, segment.DefaultChunkBytes) {
+		after, err := r.codec.StoredSize(ctx, part, true)
+		if err != nil {
+			return advice, err
+		}
+		advice.RecodedBytes += int64(after)
+	}
+	return advice, nil
 }

@@ -29,6 +29,7 @@ type Estimate struct {
 	Bytes       int64 // the current total size of the objects
 	PackedBytes int64 // the estimated total size after packing
 	ReadBytes   int64 // the estimated size of the objects that packing rewrites
+	PlainBytes  int64 // their size after unpacking, by which reads are divided into requests
 }
 
 // Requests estimates the read and write requests of packing. Each object is read with its tail in parts, and written
@@ -37,7 +38,7 @@ func (e Estimate) Requests() (reads, writes float64) {
 	const readBytes, partBytes = 2 << 20, 16 << 20
 	objects := float64(e.Objects) * float64(e.ReadBytes) / float64(max(e.Bytes, 1))
 	written := e.ReadBytes - (e.Bytes - e.PackedBytes)
-	return 2*objects + float64(e.ReadBytes)/readBytes, 3*objects + float64(max(written, 0))/partBytes
+	return 2*objects + float64(e.PlainBytes)/readBytes, 3*objects + float64(max(written, 0))/partBytes
 }
 
 // Estimate predicts a topic's packed size by compressing evenly spaced sample chunks. It works on any node.
@@ -48,7 +49,7 @@ func (r *Repacker) Estimate(ctx context.Context, topic *image.Topic) (estimate E
 			estimate.Bytes += partition.Tier.Bytes
 		}
 	}
-	saved := make([]float64, samples) // fraction of bytes that packing saves, per sample
+	effects := make([]effect, samples)
 	group, ctx := errgroup.WithContext(objectstore.WithFlow(ctx, flow{}))
 	group.SetLimit(sampleRequests)
 	next, passed := 0, 0.0
@@ -58,7 +59,7 @@ func (r *Repacker) Estimate(ctx context.Context, topic *image.Topic) (estimate E
 		}
 		size := float64(partition.Tier.Bytes) / float64(estimate.Bytes)
 		for ; next < samples && (float64(next)+0.5)/samples < passed+size; next++ {
-			result, at := &saved[next], ((float64(next)+0.5)/samples-passed)/size
+			result, at := &effects[next], ((float64(next)+0.5)/samples-passed)/size
 			group.Go(func() (err error) {
 				*result, err = r.sample(ctx, kafka.TopicIDPartition{ID: topic.ID, Partition: int32(number)}, at)
 				return err
@@ -70,18 +71,22 @@ func (r *Repacker) Estimate(ctx context.Context, topic *image.Topic) (estimate E
 		return Estimate{}, fmt.Errorf("sample the objects of topic %s: %w", topic.Name, err)
 	}
 	estimate.PackedBytes = estimate.Bytes
-	for _, share := range saved {
-		if share > 0 {
+	for _, one := range effects {
+		if one.saved > 0 {
 			estimate.ReadBytes += estimate.Bytes / samples
+			estimate.PlainBytes += int64(one.plain * float64(estimate.Bytes) / samples)
+			estimate.PackedBytes -= int64(one.saved * float64(estimate.Bytes) / samples)
 		}
-		estimate.PackedBytes -= int64(share * float64(estimate.Bytes) / samples)
 	}
 	return estimate, nil
 }
 
-// sample returns the fraction of bytes that packing saves in one chunk. at is the chunk's relative position, from 0 to
-// 1, in the partition's stored bytes.
-func (r *Repacker) sample(ctx context.Context, tp kafka.TopicIDPartition, at float64) (float64, error) {
+// effect has the bytes that packing saves, and those that it unpacks, for each stored byte.
+type effect struct{ saved, plain float64 }
+
+// sample returns the effect of packing on one chunk. at is the chunk's relative position, from 0 to 1, in the
+// partition's stored bytes.
+func (r *Repacker) sample(ctx context.Context, tp kafka.TopicIDPartition, at float64) (effect, error) {
 	columns := r.options.Packer.InColumns(tp.ID)
 	s, err := r.read(ctx, tp, func(ctx context.Context, tree *manifest.Tree) (command.SegmentEntry, float64, error) {
 		entry, at, err := locate(ctx, tree, at)
@@ -91,14 +96,15 @@ func (r *Repacker) sample(ctx context.Context, tp kafka.TopicIDPartition, at flo
 		return entry, at, err
 	})
 	if err != nil || s.chunk == nil {
-		return 0, err
+		return effect{}, err
 	}
 	stored, err := r.codec.StoredSize(ctx, s.chunk, columns)
 	if s.entry.IsPacked() && int64(stored) > s.storedBytes-s.storedBytes/32 {
-		return 0, err // the chunk stays a zstd frame
+		return effect{}, err // the chunk stays as it is
 	}
 	data := float64(s.entry.ObjectBytes-int64(s.entry.TailBytes)) / float64(s.entry.ObjectBytes)
-	return (1 - float64(stored)/float64(s.storedBytes)) * data, err
+	plain := float64(s.entry.DataBytes) / float64(s.entry.ObjectBytes)
+	return effect{saved: (1 - float64(stored)/float64(s.storedBytes)) * data, plain: plain}, err
 }
 
 // sampled is a plain chunk of an object.
