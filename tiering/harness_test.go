@@ -19,6 +19,7 @@ import (
 
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/broker/storage"
+	"github.com/firnlog/firn/internal/heavy"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/internal/vfs"
@@ -75,6 +76,7 @@ type setup struct {
 	others  []kafka.BrokerID                            // further replicas, which never run
 	mixed   bool                                        // only every second object is packed
 	scratch func(vfs.FS) vfs.FS                         // wraps the file system for packing; nil does not
+	packing *heavy.Budget                               // paces packing; it may be nil
 	bucket  func(objectstore.Bucket) objectstore.Bucket // wraps the bucket; nil does not
 	points  tiering.RestorePoints                       // nil if there is no backup
 	// step is called before and after each write to the bucket, each listing and each proposal ("put", "put done",

@@ -50,6 +50,7 @@ func (b *broker) newPacker() *pack.Packer {
 	var calls atomic.Int64
 	return pack.New(pack.Options{
 		Logger: slog.New(slog.DiscardHandler), Registerer: b.registry, Now: time.Now, FS: files, Dir: "packing",
+		Heavy: b.setup.packing,
 		Image: func() *image.Image {
 			if b.setup.mixed && calls.Add(1)%2 == 0 {
 				return image.Empty() // the object of an unknown topic stays plain

@@ -26,8 +26,8 @@ const (
 	// HasTimeBounds is set if MinTimestamp is a lower bound for all records, and the object's tail stores the largest
 	// timestamp excluding transaction markers. A reference has the flag if any of its segments has it.
 	HasTimeBounds SegmentFlags = 1 << 3
-	// HasColumns is set if some chunks of a packed object are stored in columns. A reference has the flag if any of its
-	// segments has it.
+	// HasColumns is set if some chunks of a packed object are stored in columns, and there was time to try them on all. A
+	// reference has the flag if any of its segments has it.
 	HasColumns SegmentFlags = 1 << 4
 
 	originShift = 8

@@ -23,6 +23,15 @@ type Postponed struct {
 // Add extends a partition's range to cover a segment whose packing was skipped. The segment need not be committed yet.
 func (p *Postponed) Add(tp kafka.TopicIDPartition, baseOffset, endOffset int64) {
 	p.mu.Lock()
+	p.addedAt = time.Now()
+	p.mu.Unlock()
+	p.AddUnfinished(tp, baseOffset, endOffset)
+}
+
+// AddUnfinished is for a segment that had time for only some of its columns. That also happens to a large segment on an
+// idle broker, so it leaves AddedAt unchanged.
+func (p *Postponed) AddUnfinished(tp kafka.TopicIDPartition, baseOffset, endOffset int64) {
+	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.ranges == nil {
 		p.ranges = map[kafka.TopicIDPartition]Range{}
@@ -30,7 +39,7 @@ func (p *Postponed) Add(tp kafka.TopicIDPartition, baseOffset, endOffset int64) 
 	if known, found := p.ranges[tp]; found {
 		baseOffset, endOffset = min(baseOffset, known.BaseOffset), max(endOffset, known.EndOffset)
 	}
-	p.ranges[tp], p.addedAt = Range{baseOffset, endOffset}, time.Now()
+	p.ranges[tp] = Range{baseOffset, endOffset}
 }
 
 // Remove drops the offsets below endOffset from a partition's range.

@@ -19,8 +19,8 @@ var ErrNoGain = errors.New("packing does not make the object smaller")
 // incompressible object.
 const packSamples = 4
 
-// Pack replaces an object with its packed form, or a packed one with its form in columns, and returns the new entry. Its reads are limited by rate. If the
-// object is no longer part of the log, the error is storage.ErrSegmentsChanged.
+// Pack replaces an object with its packed form, or a packed one with its form in columns, and returns the new entry.
+// Its reads are limited by rate. If the object is no longer part of the log, the error is storage.ErrSegmentsChanged.
 func (l *Log) Pack(ctx context.Context, old command.SegmentEntry, rate *limit.Bytes) (command.SegmentEntry, error) {
 	s, err := l.replace([]command.SegmentEntry{old}, old.BaseOffset, old.EndOffset)
 	if err != nil {
@@ -77,6 +77,9 @@ func (s *Sink) copyObject(ctx context.Context, old command.SegmentEntry, rate *l
 // sample returns ErrNoGain if none of up to packSamples evenly spaced chunks would shrink. It stops at the first chunk
 // that would.
 func (l *Log) sample(ctx context.Context, tail *segment.Tail, read func(position, size int64) ([]byte, error)) error {
+	if tail.Unfinished {
+		return nil // its last chunks may be between the samples
+	}
 	chunks, columns := int64(len(tail.Checksums)), l.options.Packer.InColumns(l.tp.ID)
 	samples := min(chunks, packSamples)
 	for i := range samples {

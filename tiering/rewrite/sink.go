@@ -204,7 +204,9 @@ func (s *Sink) put(ctx context.Context, id kafka.UUID, last *segment.Tail) (comm
 	prepared := l.options.Packer.Prepare(ctx, object, pack.Hints{})
 	defer prepared.Release()
 	entry := prepared.Tail.Entry().WithOrigin(l.topic.Origin())
-	if s.onlyPacked && entry.CanBePacked(s.old[0].IsPacked()) {
+	// An object can grow, because zstd compresses less beside live traffic.
+	if old := s.old[0]; s.onlyPacked &&
+		(entry.CanBePacked(old.IsPacked()) || old.IsPacked() && entry.ObjectBytes > old.ObjectBytes) {
 		return entry, cmp.Or(prepared.Failure, ErrNoGain)
 	}
 	ctx, cancel := watchdog.WithTimeout(ctx, l.options.Deadline)

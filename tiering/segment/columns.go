@@ -93,6 +93,7 @@ type chooser struct {
 	chunks  int
 	// estimates is set if only the size of the result is used, which needs no check.
 	estimates bool
+	declined  bool // the options have ruled out columns for a chunk
 
 	stored, other, unpacked []byte
 }
@@ -103,7 +104,9 @@ func (c *chooser) compress(ctx context.Context, chunk []byte) (_ []byte, err err
 	if c.stored, err = c.codec.compress(ctx, c.stored[:0], chunk); err != nil {
 		return nil, err
 	}
-	if c.options.Columns != nil && c.options.Columns() {
+	if c.options.Columns == nil || !c.options.Columns() {
+		c.declined = true
+	} else {
 		stored, err := c.inColumns(ctx, chunk)
 		switch {
 		case ctx.Err() != nil:

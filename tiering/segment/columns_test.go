@@ -130,6 +130,19 @@ func TestAnObjectMixesColumnsAndZstd(t *testing.T) {
 	}
 }
 
+func TestAnObjectThatRanOutOfTimeForColumnsCanBePackedAgain(t *testing.T) {
+	data, _ := flights(t, 8000, 50, record.None)
+	for allowed, want := range []bool{true, true, false} {
+		options, chunks := inColumns(t), 0
+		options.Columns = func() bool { chunks++; return chunks <= allowed }
+		stored, written := packWith(t, segment.NewCodec(nil), data, options)
+		read, err := segment.Verify(t.Context(), stored, int64(len(stored.data)))
+		if err != nil || chunks != 2 || read.Entry() != written.Entry() || read.Entry().CanBePacked(true) != want {
+			t.Errorf("%d of %d chunks in columns: the entry is %+v: %v", allowed, chunks, written.Entry(), err)
+		}
+	}
+}
+
 func TestEveryDamagedByteOfColumnsIsAnError(t *testing.T) {
 	data, _ := flights(t, 100, 5, record.LZ4)
 	codec := segment.NewCodec(nil)

@@ -13,6 +13,7 @@ const (
 	packingFixedSize = 9
 	codecZstd        = 1
 	codecColumns     = 2 // each compressed chunk is a zstd frame or in columns
+	codecUnfinished  = 3 // the same, but there was no time to try columns on some chunks
 	// maxPackedChunkBytes limits the uncompressed chunk size of a packed object, and so the memory needed to decompress a
 	// chunk.
 	maxPackedChunkBytes = DefaultChunkBytes
@@ -53,7 +54,9 @@ func (t *Tail) appendPacking(dst []byte) []byte {
 	dst = binary.BigEndian.AppendUint16(dst, sectionMustBeKnown)
 	dst = binary.BigEndian.AppendUint32(dst, uint32(packingFixedSize+4*len(t.StoredEnds)))
 	codec := byte(codecZstd)
-	if t.HasColumns {
+	if t.Unfinished {
+		codec = codecUnfinished
+	} else if t.HasColumns {
 		codec = codecColumns
 	}
 	dst = binary.BigEndian.AppendUint64(append(dst, codec), uint64(t.DataBytes))
@@ -68,7 +71,7 @@ func (t *Tail) parsePacking(data []byte) error {
 	if len(data) <= packingFixedSize {
 		return fmt.Errorf("too short: %d bytes", len(data))
 	}
-	if data[0] != codecZstd && data[0] != codecColumns {
+	if data[0] < codecZstd || data[0] > codecUnfinished {
 		return fmt.Errorf("codec %d is not supported by release %s", data[0], buildinfo.Release)
 	}
 	dataBytes, lengths := int64At(data, 1), data[packingFixedSize:]
@@ -89,7 +92,8 @@ func (t *Tail) parsePacking(data []byte) error {
 	if end == dataBytes {
 		return fmt.Errorf("none of the %d chunks is compressed", len(ends))
 	}
-	t.DataBytes, t.StoredEnds, t.HasColumns = dataBytes, ends, data[0] == codecColumns
+	t.DataBytes, t.StoredEnds = dataBytes, ends
+	t.HasColumns, t.Unfinished = data[0] != codecZstd, data[0] == codecUnfinished
 	return nil
 }
 

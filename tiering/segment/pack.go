@@ -77,6 +77,7 @@ func (c *Codec) Pack(ctx context.Context, object *Object, scratch Scratch, optio
 	}
 	tail := *object.Tail
 	tail.StoredEnds, tail.HasColumns, tail.parsedBytes = p.data.ends, p.hasColumns, 0
+	tail.Unfinished = p.hasColumns && p.declined
 	return newObject(&p.data, &tail, p.checksum)
 }
 

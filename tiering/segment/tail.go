@@ -58,14 +58,14 @@ import (
 //	      offset 8, last offset 8, last stable offset 8)
 //	   8  leader epochs from the log start to the end of the range: epoch 4, start offset 8
 //	   9  producer state at the end of the range: a whole file in Kafka's .snapshot format
-//	  10  packing, must be understood: codec 1 (1 zstd, 2 columns), plain data bytes 8, each chunk's stored length 4
+//	  10  packing, must be understood: codec 1 (1 zstd, 2 or 3 columns), plain data bytes 8, each chunk's stored length 4
 //	  11  lost offsets, must be understood, only if there are any: base offset 8, end offset 8 of each range
 //	  12  compacted end, only while the backup is on: offset 8 below which later records may have replaced the object's
 //	  13  time bounds, only if known: min timestamp 8, max timestamp without transaction markers 8
 //
 // Version 2 is a packed object, and is the only one with section 10. Its data is the stored chunks of section 4, of at
 // most 1 MiB each. A chunk whose stored length is its plain length is not compressed. Any other is shorter, and is a
-// zstd frame with a window of at most 1 MiB; there is at least one. With codec 2 it may instead be in columns (see
+// zstd frame with a window of at most 1 MiB; there is at least one. From codec 2 it may instead be in columns (see
 // columns.go). Positions and checksums in the other sections are those of the plain data.
 //
 // Key, never reused, because each upload has a new random id (ids in hexadecimal, offsets in 20 decimal
@@ -116,6 +116,7 @@ type Tail struct {
 	// All other positions and sizes in a Tail refer to the uncompressed data.
 	StoredEnds []int64
 	HasColumns bool // some chunks of a packed object are stored in columns
+	Unfinished bool // with HasColumns: there was no time to try columns on the other chunks
 
 	parsedBytes int32 // the parsed length, which includes unknown sections; 0 if the tail was not parsed
 }
@@ -223,7 +224,7 @@ func (t *Tail) Entry() command.SegmentEntry {
 	if t.IsPacked() {
 		entry.Flags |= command.Packed
 	}
-	if t.HasColumns {
+	if t.HasColumns && !t.Unfinished {
 		entry.Flags |= command.HasColumns
 	}
 	if len(t.AbortedTransactions) > 0 {

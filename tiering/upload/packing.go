@@ -89,6 +89,9 @@ func (t *Task) prepare(ctx context.Context, log *storage.Log, plain source, job 
 	defer cancel()
 	hints := t.packing.hints(job, firstSealed(log.Segments(), job.EndOffset))
 	prepared := t.options.Packer.Prepare(ctx, plain.object, hints)
+	if prepared.Tail.Unfinished {
+		t.options.Packer.Postponed().AddUnfinished(t.partition.ID, job.BaseOffset, job.EndOffset)
+	}
 	if prepared.Skipped {
 		t.options.Packer.Postponed().Add(t.partition.ID, job.BaseOffset, job.EndOffset)
 	} else {
