@@ -1,4 +1,4 @@
-// Package columns rearranges a chunk of a segment so that it compresses better, and restores exactly the original bytes.
+// Package columns rearranges a chunk of a segment so that it compresses better, and restores the original bytes.
 // It splits batches into streams of like fields, and the keys, values and headers of their records into columns. Only
 // tiering/segment uses it, which compresses the result and checks it.
 //

@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	// maxCells bounds the memory of a Splitter. Beyond it, texts stay whole, and beyond twice as many, batches stay opaque.
+	// maxCells bounds the memory of a Splitter. Beyond it, texts stay whole; beyond twice as many, batches stay opaque.
 	maxCells = maxEntries
 	// maxStrangers is the number of compressed batches in a row that no style reproduces, after which only every
 	// maxStrangers-th is tried.
