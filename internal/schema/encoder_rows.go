@@ -23,6 +23,8 @@ type Dialect struct {
 	Base64 bool
 	// Time parses a timestamp or a date.
 	Time func(text string) (time.Time, error)
+	// Number, if set, parses a number for a timestamp or a date. If it fails, the number counts in the schema's unit.
+	Number func(text string) (time.Time, error)
 	// Spare names the fields of a row that are left out if the schema has no place for them.
 	Spare []string
 }
@@ -146,6 +148,10 @@ func (f *fitting) fit(o *outline, value any) any {
 			return fitted
 		}
 	case json.Number:
+		if fitted, is := fitTime(o, string(value), f.Number); is {
+			f.changed = true
+			return fitted
+		}
 		whole, fraction, hasPoint := strings.Cut(string(value), ".")
 		if f.Table && o.form == FormText {
 			f.changed = true
@@ -159,14 +165,21 @@ func (f *fitting) fit(o *outline, value any) any {
 	return value
 }
 
+func fitTime(o *outline, text string, parse func(string) (time.Time, error)) (_ any, fitted bool) {
+	if parse == nil || o.form != FormInstant && o.form != FormDate {
+		return nil, false
+	}
+	moment, err := parse(text)
+	if o.form == FormInstant {
+		return moment.Format(time.RFC3339Nano), err == nil
+	}
+	return moment.Format(time.DateOnly), err == nil && moment.Format("15:04:05.999999999") == "00:00:00"
+}
+
 func (f *fitting) fitText(o *outline, text string) (_ any, fitted bool) {
 	switch {
-	case o.form == FormInstant:
-		moment, err := f.Time(text)
-		return moment.Format(time.RFC3339Nano), err == nil
-	case o.form == FormDate:
-		moment, err := f.Time(text)
-		return moment.Format(time.DateOnly), err == nil && moment.Format("15:04:05.999999999") == "00:00:00"
+	case o.form == FormInstant || o.form == FormDate:
+		return fitTime(o, text, f.Time)
 	case !f.Table:
 	case o.form == FormInteger || o.form == FormNumber:
 		number, err := strconv.ParseInt(text, 10, 64)

@@ -20,6 +20,7 @@ type encoding struct {
 	keys, values *schema.Encoder // nil without the flag
 	spare        []string        // the fields that other parts of the record take, so the value need not
 	times        rowfile.Times   // for the times that do not have --time-format
+	hasFormat    bool            // whether --time-format is given
 }
 
 // loadSchemas fetches the schemas, and gives their types to the columns of CSV files.
@@ -59,6 +60,10 @@ func (m *mapping) encode(in *input, row *rowfile.Row, record *kgo.Record) (err e
 	dialect := schema.Dialect{
 		Table: format == rowfile.CSV || format == rowfile.Parquet, Spare: e.spare, Time: m.timeParser(),
 		Base64: format == rowfile.Parquet || format == rowfile.Avro,
+	}
+	if e.hasFormat {
+		given := m.times // a copy, as in timeParser
+		dialect.Number = func(text string) (time.Time, error) { return given.Parse([]byte(text)) }
 	}
 	if err := m.encodeKey(in, row, record, dialect); err != nil {
 		return err

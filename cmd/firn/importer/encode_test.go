@@ -124,3 +124,18 @@ func TestAnImportKeepsTheVersionOfItsSchema(t *testing.T) {
 	u.firn("import t 3.jsonl --schema s --change-mapping", 0)
 	u.hasDecoded("t", `NULL|{"n":1}`+"\n"+`NULL|{"n":3}`+"\n"+`NULL|{"n":4,"m":0}`+"\n")
 }
+
+func TestNumbersForTimesFollowTheTimeFormat(t *testing.T) {
+	u := newRegistryUser(t)
+	u.register("s", "a.avsc", avroRecord(`{"name":"day","type":{"type":"int","logicalType":"date"}},
+		{"name":"at","type":{"type":"long","logicalType":"timestamp-millis"}}`))
+	for topic, c := range map[string]struct{ row, flags string }{
+		"pattern": {"20231114,1700000000000", " --time-format %Y%m%d"},
+		"seconds": {"19675,1700000000", " --time at --time-format unix"},
+		"none":    {"19675,1700000000000", ""},
+	} {
+		save(t, topic+".csv", "day,at\n"+c.row+"\n")
+		u.firn("import "+topic+" "+topic+".csv --create --schema s"+c.flags, 0)
+		u.hasDecoded(topic, `NULL|{"day":19675,"at":1700000000000}`+"\n")
+	}
+}

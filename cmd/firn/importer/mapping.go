@@ -49,6 +49,7 @@ func (r *request) newMapping() (mapping, error) {
 	if err != nil {
 		return m, err
 	}
+	m.schemas.hasFormat = r.timeFormat != ""
 	m.schemas.times, _ = rowfile.NewTimes("", zone) // only a format can be invalid
 	if m.times, err = rowfile.NewTimes(r.timeFormat, zone); err != nil {
 		return m, fmt.Errorf("--time-format: %w", err)
