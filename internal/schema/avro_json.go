@@ -3,6 +3,7 @@ package schema
 import (
 	"bytes"
 	"cmp"
+	"encoding/base64"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -333,6 +334,8 @@ func (c *avroConversion) bytes(node *avro.SchemaNode, data []byte) {
 		c.write("string", formatUUID(data))
 	case logical == "duration" && len(data) == durationBytes:
 		c.interval(data)
+	case c.written:
+		c.json = append(base64.StdEncoding.AppendEncode(append(c.json, '"'), data), '"')
 	default:
 		c.write("bytes", data)
 	}

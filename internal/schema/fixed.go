@@ -222,8 +222,8 @@ func (s *savedSchemas) fetch(ctx context.Context, id ID) (saved savedID, _ error
 		}
 		return saved, nil
 	}
-	if err = cmp.Or(unavailable(err), s.charge(stored)); err != nil || stored.Type == format.JSON {
-		return savedID{Schema: &stored}, err
+	if err = cmp.Or(unavailable(err), s.charge(stored)); err != nil {
+		return saved, err
 	}
 	subjects, err := s.live.Subjects(ctx, id)
 	if err != nil && !errors.Is(err, ErrNotFound) {

@@ -19,6 +19,11 @@ type Spelling struct {
 	Unset string `json:"unset,omitempty"`
 	// Reused is true if the path differs from the one asked for, and another field has had it too.
 	Reused bool `json:"reused,omitempty"`
+	// Packed is true if the field is inside a google.protobuf.Any.
+	Packed bool `json:"-"`
+	// Foreign is true if the path leads through a record type that has never had the name asked for. That is another
+	// type whose field is named like a former one, or the same type after a rename without an alias.
+	Foreign bool `json:"-"`
 	// Rivals is true if the same version has another field that has also had the path asked for.
 	Rivals bool `json:"-"`
 	// Written is true if the version is the Writer.
@@ -65,6 +70,8 @@ type fieldLister func(name string) []namedField
 type namedField struct {
 	name, tag, unset string
 	aliases          []string
+	owners           []string                 // the name and the aliases of its Avro record, without namespaces
+	packed           bool                     // as in Spelling
 	number           protoreflect.FieldNumber // 0 except in Protobuf
 	fields           fieldLister
 }
@@ -93,6 +100,12 @@ func followName(routes []route, name string) (next []route) {
 			holders[use.name] = append(holders[use.name], lineage)
 		}
 	}
+	owners := map[string]bool{} // the records that have had the name
+	for _, field := range slices.Concat(fields...) {
+		for _, owner := range field.owners {
+			owners[owner] = owners[owner] || field.name == name || slices.Contains(field.aliases, name)
+		}
+	}
 	isOther := func(lineage int) bool { return !slices.Contains(holders[name], lineage) }
 	for i, from := range routes {
 		for j, field := range fields[i] {
@@ -107,6 +120,9 @@ func followName(routes []route, name string) (next []route) {
 			}
 			r.Tagged, r.Unset = append(r.Tagged, field.name), field.unset
 			r.Reused = from.Reused || slices.ContainsFunc(holders[field.name], isOther)
+			r.Packed = field.packed
+			r.Foreign = from.Foreign ||
+				len(field.owners) > 0 && !slices.ContainsFunc(field.owners, func(owner string) bool { return owners[owner] })
 			next = append(next, r)
 		}
 	}
@@ -208,11 +224,14 @@ func (t *avroTypes) fieldsOf(node *avro.SchemaNode, namespace string) fieldListe
 		case node.Branches != nil:
 			return t.fieldsOfUnion(node.Branches, namespace, name)
 		default:
-			full := fullName(node)
+			full, owners := fullName(node), append([]string{node.Name}, node.Aliases...)
+			for i, owner := range owners {
+				owners[i] = owner[strings.LastIndexByte(owner, '.')+1:]
+			}
 			for i := range node.Fields {
 				field := &node.Fields[i]
 				inner := t.fieldsOf(&field.Type, full[:max(strings.LastIndexByte(full, '.'), 0)])
-				fields = append(fields, namedField{name: field.Name, aliases: field.Aliases, fields: inner})
+				fields = append(fields, namedField{name: field.Name, aliases: field.Aliases, owners: owners, fields: inner})
 			}
 			return fields
 		}
@@ -242,6 +261,9 @@ func fieldsOfMessage(message protoreflect.MessageDescriptor) fieldLister {
 		return nil
 	}
 	return func(name string) (fields []namedField) {
+		if message.FullName() == "google.protobuf.Any" {
+			return []namedField{{name: name, packed: true, fields: fieldsOfMessage(message)}}
+		}
 		if message.IsMapEntry() {
 			return []namedField{{name: name, fields: fieldsOfMessage(message.Fields().ByName("value").Message())}}
 		}

@@ -79,6 +79,16 @@ func appendText(dst, text []byte) ([]byte, Traits) {
 	return append(dst, text...), 0
 }
 
+// HasFraction reports whether text is a number that is not whole. Its canonical form can be that of another id, as 3.1
+// is for 3.10.
+func HasFraction(text []byte) bool {
+	if jsonscan.SkipNumber(text, 0) != len(text) {
+		return false
+	}
+	_, fraction, _ := bytes.Cut(text, []byte("."))
+	return len(bytes.TrimRight(fraction, "0")) > 0
+}
+
 func isUUID(text []byte) bool {
 	const layout = "00000000-0000-0000-0000-000000000000"
 	if len(text) != len(layout) {

@@ -46,6 +46,7 @@ func Inconclusive(err error) bool {
 type Value struct {
 	Term  int
 	Bytes []byte
+	Exact []byte // a field's text as it was written, if HasFraction is true of it
 }
 
 // Result is what a record has for a Reader's terms. It is valid until the next Read, and may alias the record.
@@ -103,7 +104,7 @@ func (r *Reader) Read(key, value []byte, headers iter.Seq2[[]byte, []byte]) (*Re
 	r.valueID, r.globalID, r.hasValueID, r.kind = nil, nil, false, ""
 	for i := range r.terms {
 		if t := &r.terms[i]; key != nil && t.Header == "" && !t.IsField() {
-			result.Values = append(result.Values, Value{i, key})
+			result.Values = append(result.Values, Value{Term: i, Bytes: key})
 		}
 	}
 	if headers != nil {
@@ -126,7 +127,7 @@ func (r *Reader) Read(key, value []byte, headers iter.Seq2[[]byte, []byte]) (*Re
 func (r *Reader) header(name, value []byte) bool {
 	for i := range r.terms {
 		if len(name) > 0 && r.terms[i].Header == string(name) {
-			r.result.Values = append(r.result.Values, Value{i, value})
+			r.result.Values = append(r.result.Values, Value{Term: i, Bytes: value})
 		}
 	}
 	switch string(name) { // as schema.Header chooses
@@ -172,7 +173,7 @@ func (r *Reader) readFields(text []byte) (valid bool) {
 			name = r.unquote(name)
 			for _, i := range r.fields {
 				if r.terms[i].Path[0] == string(name) {
-					r.found = append(r.found, Value{i, value})
+					r.found = append(r.found, Value{Term: i, Bytes: value})
 				}
 			}
 		})
@@ -222,6 +223,7 @@ func isWrittenTime(list []byte) bool {
 
 func (r *Reader) add(term int, leaf []byte) {
 	start, traits, kind := len(r.text), Traits(0), Number
+	var exact []byte
 	switch leaf[0] {
 	case 'n':
 		r.result.Kinds[term] |= Other
@@ -235,13 +237,18 @@ func (r *Reader) add(term int, leaf []byte) {
 		if kind = Text; r.kind == schema.Protobuf && jsonscan.SkipNumber(leaf, 1) == len(leaf)-1 {
 			kind = Other
 		}
-		r.text, traits = appendText(r.text, r.unquote(leaf))
+		text := r.unquote(leaf)
+		if HasFraction(text) {
+			r.text = append(r.text, text...)
+			exact, start = slices.Clip(r.text[start:]), len(r.text)
+		}
+		r.text, traits = appendText(r.text, text)
 	default:
 		r.text, traits = appendNumber(r.text, leaf)
 	}
 	r.result.Traits[term] |= traits
 	r.result.Kinds[term] |= kind
-	r.result.Values = append(r.result.Values, Value{term, slices.Clip(r.text[start:])})
+	r.result.Values = append(r.result.Values, Value{term, slices.Clip(r.text[start:]), exact})
 }
 
 // unquote returns the content of a JSON string, which is valid until the next call.

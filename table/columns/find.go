@@ -3,9 +3,13 @@ package columns
 import (
 	"encoding/base64"
 	"encoding/binary"
+	"encoding/json"
+	"fmt"
 	"math"
+	"math/big"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/firnlog/firn/internal/schema/logical"
@@ -25,8 +29,9 @@ type Finder struct {
 // probe is a leaf column with values of the field.
 type probe struct {
 	Place
-	keys   []mapStep
-	within *term.Reader // reads the field from a JSON column that is wrapped as in wrapperLead; nil for other columns
+	keys     []mapStep
+	within   *term.Reader // reads the field from a JSON column that is wrapped as in wrapperLead; nil for other columns
+	unscaled bool         // the field is the member unscaledName of a decimal
 }
 
 // mapStep selects an entry of a map.
@@ -38,6 +43,9 @@ type mapStep struct {
 
 // wrapperLead makes any JSON value a field, which is what a term.Reader reads.
 const wrapperName, wrapperLead = "v", `{"v":`
+
+// unscaledName is the member with the digits of a decimal in Debezium's VariableScaleDecimal and Confluent's Protobuf.
+const unscaledName = "value"
 
 // NewFinder returns a Finder for rows of a Typed schema.
 func NewFinder(schema Schema, path []string) *Finder {
@@ -76,6 +84,9 @@ func (b *finderBuilder) column(c *Column, path, fields []string, p probe, repeti
 		b.add(p, path)
 	case len(path) == 0 && len(c.Children) == 0:
 		b.add(p)
+	case slices.Equal(path, []string{unscaledName}) && (c.Type == Decimal || c.Type == String):
+		p.unscaled = true
+		b.add(p)
 	case len(path) > 0 && c.Type == Struct:
 		b.members(c.Children, path, fields, p, repetition)
 	case len(path) > 0 && c.Type == Map:
@@ -103,7 +114,7 @@ func (b *finderBuilder) add(p probe, paths ...[]string) {
 }
 
 // Any reports whether test accepts a value of the field. rows must have the cells of one row in f.Leaves.
-func (f *Finder) Any(rows *Rows, test func(canonical []byte) bool) bool {
+func (f *Finder) Any(rows *Rows, test func(term.Value) bool) bool {
 	for i := range f.probes {
 		p := &f.probes[i]
 		entries := make([]int, len(p.keys)) // for each map, the number of its key cells so far
@@ -124,16 +135,36 @@ func (f *Finder) Any(rows *Rows, test func(canonical []byte) bool) bool {
 	return false
 }
 
-func (f *Finder) anyIn(p *probe, rows *Rows, cell Cell, test func([]byte) bool) bool {
+func (f *Finder) anyIn(p *probe, rows *Rows, cell Cell, test func(term.Value) bool) bool {
 	if p.within != nil {
 		f.text = append(append(append(f.text[:0], wrapperLead...), rows.Bytes(cell)...), '}')
 		result, _ := p.within.Read(nil, f.text, nil) // only decoding with a schema can fail
-		return slices.ContainsFunc(result.Values, func(v term.Value) bool { return test(v.Bytes) })
+		return slices.ContainsFunc(result.Values, test)
 	}
-	return slices.ContainsFunc(p.valuesOf(rows, cell), func(value any) (ok bool) {
+	values := p.valuesOf(rows, cell)
+	if p.unscaled {
+		values = appendUnscaled(nil, fmt.Sprint(values[0]))
+	} else if p.Type == Decimal {
+		values = appendUnscaled(values, fmt.Sprint(values[0]))
+	}
+	var exact []byte
+	if p.Type == String && !p.unscaled && term.HasFraction(rows.Bytes(cell)) {
+		exact = rows.Bytes(cell)
+	}
+	return slices.ContainsFunc(values, func(value any) (ok bool) {
 		f.text, ok = term.AppendTyped(f.text[:0], value)
-		return ok && test(f.text)
+		return ok && test(term.Value{Bytes: f.text, Exact: exact})
 	})
+}
+
+// appendUnscaled appends a decimal as Kafka Connect writes it: the bytes of its digits, in base64. It leaves out a
+// negative one, whose base64 can be the digits of another id.
+func appendUnscaled(dst []any, decimal string) []any {
+	digits, valid := new(big.Int).SetString(strings.Replace(decimal, ".", "", 1), 10)
+	if !valid || digits.Sign() < 0 {
+		return dst
+	}
+	return append(dst, base64.StdEncoding.EncodeToString(digits.FillBytes(make([]byte, digits.BitLen()/8+1))))
 }
 
 // valuesOf returns the values that a record may have had for a cell. A time may have been written as a number.
@@ -157,9 +188,9 @@ func (c *Column) valuesOf(rows *Rows, cell Cell) []any {
 		return []any{math.Float64frombits(cell.Bits)}
 	case Decimal:
 		if c.hasBytes() {
-			return []any{string(logical.AppendDecimal(nil, rows.Bytes(cell), c.Scale))}
+			return []any{json.Number(logical.AppendDecimal(nil, rows.Bytes(cell), c.Scale))}
 		}
-		return []any{string(logical.AppendDecimal(nil, binary.BigEndian.AppendUint64(nil, cell.Bits), c.Scale))}
+		return []any{json.Number(logical.AppendDecimal(nil, binary.BigEndian.AppendUint64(nil, cell.Bits), c.Scale))}
 	case Date:
 		return []any{int32(number), time.Unix(int64(int32(number))*int64(Day/time.Second), 0)}
 	case TimeOfDay:

@@ -23,8 +23,8 @@ import (
 type Values struct {
 	// Fields are all paths that the fields have had in the record values.
 	Fields []schema.Spelling
-	// Has reports whether a canonical value of one of the fields is to be erased.
-	Has func(canonical []byte) bool
+	// Has reports whether a value of one of the fields is to be erased.
+	Has func(term.Value) bool
 	// NewMatcher returns a Matcher for one goroutine.
 	NewMatcher func() Matcher
 	// Unreached is called, at the end of Erase, with each kind of row that may have been missed.
@@ -102,7 +102,7 @@ type rowMatcher struct {
 
 type fieldFinder struct {
 	*columns.Finder
-	test func(canonical []byte) bool
+	test func(term.Value) bool
 }
 
 func (x *erasing) newRowMatcher(ctx context.Context, table *iceberg.Table, file *iceberg.DataFile) (
@@ -123,7 +123,7 @@ func (x *erasing) newRowMatcher(ctx context.Context, table *iceberg.Table, file 
 	for _, field := range x.Values.Fields {
 		for _, path := range x.rowPaths(all, field) {
 			// The row of a Protobuf message has the default of a field that was not written.
-			test := func(value []byte) bool { return string(value) != field.Unset && x.Values.Has(value) }
+			test := func(v term.Value) bool { return string(v.Bytes) != field.Unset && x.Values.Has(v) }
 			finder := fieldFinder{columns.NewFinder(all, path), test}
 			m.finders, m.leaves = append(m.finders, finder), append(m.leaves, finder.Leaves...)
 		}

@@ -167,6 +167,9 @@ func (x *Examined) checkTable() error {
 		switch path := tableoption.RowPath(export.Schema, export.Mode, s.Path); {
 		case path == nil:
 			absent = append(absent, field)
+		case s.Packed && export.Table != "" && export.Schema != "raw":
+			return refuse("table %s has only the bytes of the google.protobuf.Any with the field %s, so its rows cannot be "+
+				"found: erase by key or header", export.Table, field)
 		case x.Table.Excludes != nil && x.Table.Excludes(path):
 			return refuse("table %s excludes the field %s, so its rows cannot be found: erase by key or header, or unset "+
 				"%s and delete the table", export.Table, field, settings.ExportTable)

@@ -101,7 +101,7 @@ func (l *List) reword(text string) string {
 
 // addValue returns the entry of a value in the file.
 func (l *List) addValue(value []byte) entry {
-	if l.content.mixed() {
+	if l.content.mixed() || l.content.field().IsField() && term.HasFraction(value) {
 		l.aliases = append(l.aliases, l.hash(value))
 	}
 	return l.hash(l.content.field().AppendCanonical(nil, value))
@@ -153,9 +153,10 @@ func (c *content) note(s schema.Spelling) {
 	})
 	if at < 0 {
 		c.Spellings = append(c.Spellings, s)
-	} else if known := &c.Spellings[at]; known.Unset == "" {
-		known.Unset = s.Unset
+		return
 	}
+	known := &c.Spellings[at]
+	known.Unset, known.Packed = cmp.Or(known.Unset, s.Unset), known.Packed || s.Packed
 }
 
 func (c *content) asksFor(path []string) bool {
@@ -175,10 +176,15 @@ func decodeContent(data []byte) (*content, error) {
 	return c, nil
 }
 
-// HasValue reports whether the list has the canonical value of a field.
-func (l *List) HasValue(canonical []byte) bool {
-	_, found := l.search(l.hash(canonical))
+// HasValue reports whether the list has the value of a field.
+func (l *List) HasValue(v term.Value) bool {
+	_, found := l.findValue(v)
 	return found
+}
+
+func (l *List) findValue(v term.Value) (entry int, found bool) {
+	entry, found = l.search(l.hash(v.Bytes))
+	return entry, found && (v.Exact == nil || l.HasAlias(v.Exact))
 }
 
 // Match is what a Matcher has found in a record. It is valid until the next one.
@@ -244,7 +250,7 @@ func (m *Matcher) Match(value []byte, headers iter.Seq2[[]byte, []byte]) (*Match
 		return nil, err
 	}
 	for _, v := range result.Values {
-		m.see(v.Bytes, c.terms[v.Term].IsField())
+		m.see(v, c.terms[v.Term].IsField())
 	}
 	if m.written.writer != nil {
 		if err := m.readRenamed(); err != nil {
@@ -258,15 +264,15 @@ func (m *Matcher) Match(value []byte, headers iter.Seq2[[]byte, []byte]) (*Match
 	return &m.match, nil
 }
 
-func (m *Matcher) see(value []byte, isField bool) {
+func (m *Matcher) see(v term.Value, isField bool) {
 	l := m.list
 	if m.match.HasTerm = true; !isField && l.content.mixed() {
-		if !l.HasAlias(value) {
+		if !l.HasAlias(v.Bytes) {
 			return
 		}
-		value = l.content.field().AppendCanonical(nil, value)
+		v.Bytes = l.content.field().AppendCanonical(nil, v.Bytes)
 	}
-	if at, found := l.search(l.hash(value)); found {
+	if at, found := l.findValue(v); found {
 		m.match.Entries = append(m.match.Entries, at)
 	}
 }
@@ -291,7 +297,7 @@ func (m *Matcher) readRenamed() error {
 		return err
 	}
 	for _, v := range result.Values {
-		m.see(v.Bytes, true)
+		m.see(v, true)
 	}
 	return nil
 }
@@ -314,6 +320,9 @@ func (m *Matcher) otherNames() (others []term.Term, _ error) {
 			case s.Rivals && !c.saved:
 				return nil, fmt.Errorf("%w: %s is also a name of the field %s. Name only that field, or both", ErrReusedName,
 					asked.Field(), other.Field())
+			case s.Foreign && !c.saved:
+				return nil, fmt.Errorf("%w: %s is linked to the name %s, which another record type has too. Name both if they "+
+					"have the same ids, or else erase by key, header or offset", ErrReusedName, asked.Field(), other.Field())
 			case s.Written:
 				others = append(others, other)
 			}

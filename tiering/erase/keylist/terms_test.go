@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/hex"
+	"errors"
 	"os"
 	"strings"
 	"testing"
@@ -105,6 +106,71 @@ func TestAListOfValuesRejectsBadInput(t *testing.T) {
 		_, _, err := ReadValues(strings.NewReader(c.file), c.format, []string{c.terms}, "")
 		if err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%+v: %v", c, err)
+		}
+	}
+}
+
+// history is a registry with one subject of Avro schemas, whose ids are their versions.
+type history []string
+
+func (h history) Schema(ctx context.Context, id schema.ID) (schema.Stored, error) {
+	return h.Version(ctx, "t-value", int(id.Number))
+}
+
+func (history) Subjects(context.Context, schema.ID) ([]string, error) {
+	return []string{"t-value"}, nil
+}
+
+func (h history) Versions(context.Context, string) ([]int, error) {
+	return []int{1, 2, 3}[:len(h)], nil
+}
+
+func (h history) Version(_ context.Context, _ string, version int) (schema.Stored, error) {
+	return schema.Stored{ID: int32(version), Text: h[version-1]}, nil
+}
+
+func erases(t *testing.T, source history, field, line, value string) (bool, error) {
+	t.Helper()
+	list, _, err := ReadValues(strings.NewReader(line), Text, []string{"value:" + field}, "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	found, err := list.WithSchemas(t.Context(), source, "t", false).Matcher().Match([]byte(value), nil)
+	return err == nil && found.Erase, err
+}
+
+func TestTextIDsThatDifferInTrailingZerosAreDifferentPeople(t *testing.T) {
+	for _, c := range []struct {
+		line, id string
+		erase    bool
+	}{
+		{"3.1", `"3.1"`, true}, {"3.10", `"3.10"`, true}, {"3.1", `"3.10"`, false}, {"3.10", `"3.1"`, false},
+		{"3.1", "3.10", true}, {"3.10", "3.1", true}, {"42.0", "42", true}, {"42", `"42.0"`, true},
+	} {
+		if got, err := erases(t, nil, "id", c.line, `{"id":`+c.id+"}"); got != c.erase || err != nil {
+			t.Errorf("the line %s and the id %s: %t, %v", c.line, c.id, got, err)
+		}
+	}
+}
+
+func TestARenameInOneRecordTypeDoesNotEraseAnother(t *testing.T) {
+	record := func(name, field string) string {
+		return `{"type":"record","name":` + name + `,"fields":[{"name":` + field + `,"type":"long"}]}`
+	}
+	order, old, renamed := record(`"Order"`, `"id"`), record(`"User"`, `"id"`), record(`"User"`, `"who","aliases":["id"]`)
+	const first = "\x00\x00\x00\x00\x01"
+	for value, source := range map[string]history{
+		first + "\x00\x54": {"[" + order + "," + old + "]", "[" + order + "," + renamed + "]"},
+		first + "\x54":     {order, old, renamed},
+	} {
+		if got, err := erases(t, source, "who", "42", value); !errors.Is(err, ErrReusedName) {
+			t.Errorf("order 42 in %s: %t, %v", source, got, err)
+		}
+	}
+	for _, name := range []string{`"moved.User"`, `"Person","aliases":["User"]`} {
+		source := history{old, record(name, `"who","aliases":["id"]`)}
+		if got, err := erases(t, source, "who", "42", first+"\x54"); !got {
+			t.Errorf("user 42 in %s is kept: %v", source, err)
 		}
 	}
 }

@@ -1,0 +1,102 @@
+//go:build integration
+
+package erasure
+
+import (
+	"encoding/base64"
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sr"
+
+	"github.com/firnlog/firn/admin/view"
+	"github.com/firnlog/firn/integration/testbed"
+)
+
+func (e *erasing) register(schemas ...sr.Schema) {
+	for _, s := range schemas {
+		testbed.Try(e.RegistryAt(1).RegisterSchema(e.Ctx(), "t-value", s, -1, -1)).OrFail(e.T)
+	}
+}
+
+// connectRecord returns a record of Kafka Connect's JSON converter. payload has a verb for the id in base64.
+func connectRecord(idType, payload string) func(_, id int, note string) *kgo.Record {
+	return func(_, id int, note string) *kgo.Record {
+		return jsonRecord(`{"schema":{"type":"struct","fields":[{"field":"note","type":"string"},{"field":"id",`+idType+
+			`}]},"payload":{"note":%q,"id":`+payload+`}}`, note, base64.StdEncoding.EncodeToString([]byte{byte(id)}))
+	}
+}
+
+func TestErasureByFieldFindsTheRowsOfAnIDThatTheTableConverts(t *testing.T) {
+	const decimal = `"type":"bytes","name":"org.apache.kafka.connect.data.Decimal","parameters":{"scale":"0"`
+	for name, d := range map[string]dialect{
+		"avro bytes": {"field=id", []sr.Schema{{Schema: avroRecord("r", `{"name":"id","type":"bytes"}`)}},
+			[]string{"schema=registry"}, func(_, id int, note string) *kgo.Record {
+				return framed(1, avroText(note), avroLong(1), []byte{byte(id)})
+			}},
+		"decimal": {"field=payload.id", nil, []string{"schema=connect"},
+			connectRecord(decimal+`,"connect.decimal.precision":"20"}`, "%q")},
+		"decimal without a precision": {"field=payload.id", nil, []string{"schema=connect"}, connectRecord(decimal+"}", "%q")},
+		"decimal with a variable scale": {"field=payload.id.value", nil, []string{"schema=connect"},
+			connectRecord(`"type":"struct","name":"io.debezium.data.VariableScaleDecimal","fields":[`+
+				`{"field":"scale","type":"int32"},{"field":"value","type":"bytes"}]`, `{"scale":0,"value":%q}`)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			onOneNode(t, d.tables[0], func(e *erasing) {
+				e.register(d.schemas...)
+				e.sendIn(d, 0, 10)
+				e.AwaitRows("web.t", 10)
+				e.eraseThrough(1, d.query, base64.StdEncoding.EncodeToString([]byte{person}))
+				testbed.ExpectWords(t, e.awaitAll(), `"records":2,`, `"table_rows":2,`)
+			})
+		})
+	}
+}
+
+func TestErasureByFieldKeepsTheRowsOfAnIDThatDiffersInATrailingZero(t *testing.T) {
+	onOneNode(t, "schema=infer", func(e *erasing) {
+		e.send("t", jsonRecord(`{"id":"3.1"}`), jsonRecord(`{"id":"3.10","note":%q}`, testbed.ErasedKey),
+			jsonRecord(`{"id":"3.100"}`))
+		e.AwaitRows("web.t", 3)
+		e.eraseThrough(1, "field=id", "3.10")
+		testbed.ExpectWords(t, e.awaitAll(), `"records":1,`, `"table_rows":1,`)
+	})
+}
+
+func TestErasureByFieldReachesRawRowsOfAJSONSchemaThatTheTopicNoLongerHas(t *testing.T) {
+	onOneNode(t, "schema=raw", func(e *erasing) {
+		e.register(sr.Schema{Type: sr.TypeJSON, Schema: `{"type":"object"}`},
+			sr.Schema{Type: sr.TypeJSON, Schema: `{"type":"object","title":"second"}`})
+		d := dialect{write: func(i, id int, note string) *kgo.Record {
+			return framed(1+i/10, fmt.Appendf(nil, `{"id":%d,"note":%q}`, id, note))
+		}}
+		for from := 0; from < 20; from += 10 {
+			e.sendIn(d, from, from+10)
+			e.ExpectResponse(1, "POST "+view.PathHistory+"/t/seal", 200)
+			e.Within(5*time.Minute, "the records are uploaded", func() bool { return len(e.segmentKeys()) > from/10 })
+		}
+		e.AwaitRows("web.t", 20)
+		e.Must(e.DeleteBelow(10))
+		e.ExpectResponse(1, "POST "+view.PathUndoDrop+"/t", 200)
+		e.Sleep(time.Minute)
+		e.eraseThrough(1, "field=id", "42")
+		testbed.ExpectWords(t, e.awaitAll(), `"records":2,`, `"table_rows":4,`)
+	})
+}
+
+func TestAFieldInsideAProtobufAnyIsRefusedIfTheTableHasOnlyItsBytes(t *testing.T) {
+	sized := func(tag byte, content []byte) []byte { return append([]byte{tag, byte(len(content))}, content...) }
+	for table, status := range map[string]int{"schema=registry": 409, "schema=raw": 200} {
+		onOneNode(t, table, func(e *erasing) {
+			e.register(sr.Schema{Type: sr.TypeProtobuf, Schema: `syntax = "proto3"; import "google/protobuf/any.proto";
+				message M { google.protobuf.Any event = 1; } message E { int64 id = 1; }`})
+			event := slices.Concat(sized(0x0a, []byte("type.googleapis.com/E")), sized(0x12, []byte{0x08, person}))
+			e.send("t", framed(1, []byte{0}, sized(0x0a, event)))
+			e.AwaitRows("web.t", 1)
+			e.post(1, view.PathErase+"/t?field=event.id", "42", status, "event.id")
+		})
+	}
+}
