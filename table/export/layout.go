@@ -8,6 +8,7 @@ import (
 	"maps"
 	"strings"
 
+	"github.com/firnlog/firn/broker/record/selector"
 	"github.com/firnlog/firn/internal/records"
 	"github.com/firnlog/firn/internal/tableoption"
 	"github.com/firnlog/firn/table/columns"
@@ -53,6 +54,10 @@ type Layout struct {
 	Window records.Window `json:"window,omitzero"`
 	// Where is a CEL expression that selects the records. Like Window, it cannot be changed later.
 	Where string `json:"where,omitempty"`
+	// KeyEncoding and Decode say how Where sees keys and values, and cannot be changed either. They do not affect the
+	// columns. In a stored layout, they are empty if they have their defaults.
+	KeyEncoding records.KeyEncoding `json:"key_encoding,omitempty"`
+	Decode      selector.Decoding   `json:"decode,omitempty"`
 	// Exclude lists the fields that are left out, as tableoption.ParseExclusions returns them. ExcludeAliases are the
 	// paths that those fields have in other versions of their schemas.
 	Exclude        []string `json:"exclude,omitempty"`
@@ -133,6 +138,12 @@ func (l Layout) or(before Layout) Layout {
 	}
 	l.PartitionBy, l.Bytes = cmp.Or(l.PartitionBy, before.PartitionBy), cmp.Or(l.Bytes, before.Bytes)
 	l.Window, l.Where = cmp.Or(l.Window, before.Window), cmp.Or(l.Where, before.Where)
+	if l.KeyEncoding = cmp.Or(l.KeyEncoding, before.KeyEncoding); l.KeyEncoding.IsText() {
+		l.KeyEncoding = ""
+	}
+	if l.Decode = cmp.Or(l.Decode, before.Decode); l.Decode == selector.DecodeAuto || l.Decode == selector.DecodeAll {
+		l.Decode = ""
+	}
 	if l.ExcludeAliases, l.ExcludeNumbers = before.ExcludeAliases, before.ExcludeNumbers; !l.excludes() {
 		l.Exclude = before.Exclude
 	}

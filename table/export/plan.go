@@ -94,6 +94,8 @@ func (p *Plan) setLost(ranges []Range) {
 // neededVersion returns the lowest format version that a release must support to continue the export after this plan.
 func (p *Plan) neededVersion() int {
 	switch {
+	case p.Layout.encodingFlags() != "":
+		return encodingVersion
 	case p.Layout.Where != "":
 		return whereVersion
 	case p.Layout.excludes():

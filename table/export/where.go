@@ -22,6 +22,10 @@ import (
 // they would export the records that do not match.
 const whereVersion = 6
 
+// encodingVersion replaces whereVersion if the expression has a key encoding or a decoding. Older releases would select
+// other records.
+const encodingVersion = 7
+
 // Filtering holds the options and counts of Layout.Where that belong to a process.
 type Filtering struct {
 	// SkipErrors leaves out the records that the expression cannot evaluate. Otherwise they fail the run.
@@ -29,6 +33,18 @@ type Filtering struct {
 	// Unlimited lifts the limits that an expression has in a node.
 	Unlimited bool
 	where.Tally
+	Notes selector.Notes
+}
+
+// encodingFlags returns the flags for KeyEncoding and Decode, each after a space, or "" for the defaults.
+func (l Layout) encodingFlags() (flags string) {
+	if l.KeyEncoding != "" {
+		flags = " --key-encoding " + string(l.KeyEncoding)
+	}
+	if l.Decode != "" {
+		flags += " --decode=" + string(l.Decode)
+	}
+	return flags
 }
 
 func (l Layout) usesRegistry() bool { return l.Schema == SchemaRegistry || l.Where != "" }
@@ -40,14 +56,18 @@ func (p *Plan) acceptsWhere(l Layout) error {
 	case l.Upserts() && l.Where != "":
 		return fmt.Errorf("--mode %s cannot be combined with --where: the table would keep rows that the other records "+
 			"replace or delete", l.Mode)
-	case l.Where == had || where.Canonical(l.Where) == where.Canonical(had):
-		return nil
-	case had == "":
+	case l.Where == "" && l.encodingFlags() != "":
+		return errors.New("--key-encoding and --decode require --where: --schema and --bytes choose the columns")
+	case had == "" && l.Where != "":
 		return errors.New("the table was created without --where: omit it, or export to " + p.elsewhere())
-	default:
+	case l.Where != had && where.Canonical(l.Where) != where.Canonical(had):
 		return fmt.Errorf("the table was created with --where '%s': omit the flag to continue it, or export to %s", had,
 			p.elsewhere())
+	case l.encodingFlags() != p.Layout.encodingFlags():
+		return fmt.Errorf("the table was created with --where '%s'%s: omit --key-encoding and --decode to continue it, "+
+			"or export to %s", had, p.Layout.encodingFlags(), p.elsewhere())
 	}
+	return nil
 }
 
 // rowFilter applies Layout.Where to stored records, so it also sees excluded fields. If it is nil, it selects them all.
@@ -66,7 +86,7 @@ func (e *Export) selectors(ctx context.Context, l Layout, tally *where.Tally) fu
 		source, err := e.Schemas(ctx, l)
 		return schema.New(source), err
 	})
-	options := selector.Options{Strict: !e.Filtering.SkipErrors, Tally: tally}
+	options := selector.Options{Strict: !e.Filtering.SkipErrors, Tally: tally, Notes: &e.Filtering.Notes}
 	options.Decode = func(_ string, frame schema.Frame) (schema.Decoded, error) {
 		registry, err := open()
 		if err != nil { // never skip such records: the next run may find the registry
@@ -81,7 +101,7 @@ func (e *Export) selectors(ctx context.Context, l Layout, tally *where.Tally) fu
 		if l.Where == "" {
 			return nil, nil
 		}
-		s, err := selector.New(selector.Criteria{Where: l.Where}, options)
+		s, err := selector.New(selector.Criteria{Where: l.Where, KeyEncoding: l.KeyEncoding, Decoding: l.Decode}, options)
 		return &rowFilter{Selector: s}, err
 	}
 }

@@ -13,6 +13,8 @@ const windowVersion = 4
 // tableVersion returns the format version to store in the table property keyVersion.
 func (l Layout) tableVersion() string {
 	switch {
+	case l.encodingFlags() != "":
+		return strconv.Itoa(encodingVersion)
 	case l.Where != "":
 		return strconv.Itoa(whereVersion)
 	case l.excludes():

@@ -30,8 +30,9 @@ func Command() *cobra.Command {
 			"The command reports such values by field. --types sets the type of a column in advance.\n\n" +
 			"With --schema registry, columns have the types of the records' schemas and follow new versions. A run fails\n" +
 			"without committing if the registry is unavailable.\n\n" +
-			"--where selects as in `firn consume`, and cannot be changed later. A run fails with status 3, without\n" +
-			"committing, at a type error or a record that it cannot decode, or if none of its records has a field.\n\n" +
+			"--where selects as in `firn consume`. --key-encoding and --decode apply to it, not to the columns, and none\n" +
+			"of the three can be changed later. A run fails with status 3, without committing, at a type error or a\n" +
+			"record that it cannot decode, or if none of its records has a field.\n\n" +
 			"plan, run and commit do the same work in steps, across many machines. To export a topic that has one of\n" +
 			"these names, put it last, after --.",
 		Example: "  firn export flights --to out\n" +

@@ -38,6 +38,7 @@ type flags struct {
 	every        time.Duration
 	window       cli.WindowFlags
 	layout       export.Layout
+	encodings    reader.EncodingFlags
 	text, binary bool
 	splitBytes   cli.BytesFlag
 
@@ -67,6 +68,7 @@ func (f *flags) addPlanFlags() {
 	set.Int32SliceVarP(&f.Partitions, "partitions", "p", nil, "export only these partitions")
 	f.window.Add(set)
 	set.StringVar(&f.layout.Where, "where", "", cli.WhereHelp+"; the table remembers it")
+	f.encodings.Add(f.cmd, "the `PARTS` that --where decodes if they have a schema id: auto, all, key, value or none")
 	f.addSkipFlag()
 	f.addOptionFlags()
 	set.BoolVar(&f.text, "text", false, "the same as --bytes text")
@@ -127,7 +129,7 @@ func (f *flags) checkPlan() error {
 	case f.changed("split-size") && f.splitBytes < leastSplitBytes:
 		return errors.New("--split-size must be at least 1k: try 256MiB")
 	}
-	if err := cmp.Or(f.setBytes(), f.setLists(), f.checkWhere()); err != nil {
+	if err := cmp.Or(f.setBytes(), f.setLists(), f.setWhere()); err != nil {
 		return err
 	}
 	f.layout.NamedRegistry = f.changed("registry")

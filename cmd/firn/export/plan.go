@@ -33,6 +33,7 @@ func planCommand() *cobra.Command {
 		request := s.request()
 		request.InSteps = true
 		plan, _, err := s.Open(s.ctx, s, request)
+		s.noteDoubts()
 		if err != nil {
 			return nil, s.explain(err)
 		}

@@ -16,15 +16,30 @@ func (f *flags) addSkipFlag() {
 	}
 }
 
-func (f *flags) checkWhere() error {
-	if !f.changed("where") {
-		return nil
+func (f *flags) setWhere() error {
+	keys, decoding, err := f.encodings.Encodings()
+	if f.changed("key-encoding") {
+		f.layout.KeyEncoding = keys
+	}
+	if f.changed("decode") {
+		f.layout.Decode = decoding
+	}
+	if err != nil || !f.changed("where") {
+		return err
 	}
 	return reader.CheckWhere(f.layout.Where)
 }
 
+// noteDoubts reports what may have kept --where from finding records.
+func (s *session) noteDoubts() {
+	for _, note := range s.Filtering.Notes.Take() {
+		s.note("%s", note)
+	}
+}
+
 // countUnmatched reports the records for which --where has had no result since the last call.
 func (s *session) countUnmatched(done *result) {
+	s.noteDoubts()
 	var notes []string
 	notes, done.Skipped = s.Filtering.Take()
 	for _, note := range notes {

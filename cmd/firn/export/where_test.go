@@ -3,6 +3,7 @@
 package export
 
 import (
+	"encoding/binary"
 	"strings"
 	"testing"
 
@@ -63,4 +64,41 @@ func TestWhereStopsALaterRunAfterAFieldIsRenamed(t *testing.T) {
 	c.export("t --to out", 3, "no record has the field n (100 checked)")
 	c.export("t --to out --skip-where-errors", 0, "nothing matched, and no record has the field n")
 	c.export("t --to optional", 0, "no new rows")
+}
+
+func TestWhereNamesBinaryKeysAndRemembersTheirEncoding(t *testing.T) {
+	c := start(t)
+	produce := func(keys ...uint64) {
+		for _, key := range keys {
+			record := kgo.KeySliceRecord(binary.BigEndian.AppendUint64(nil, key), []byte(`{}`))
+			must(t, c.client.ProduceSync(t.Context(), record).FirstErr())
+		}
+	}
+	produce(41, 42)
+	c.export(`t --to text --where record.key=="42"`, 0, "use the key encoding long")
+	c.export(`t --to text --key-encoding long`, 1, `created with --where 'record.key=="42"':`)
+	c.export(`t --to text --key-encoding text --decode`, 0, "no new rows")
+	destinations := []string{"t --to files", "t --to table --iceberg"}
+	for _, to := range destinations {
+		c.export(to+" --key-encoding long", 1, "require --where")
+		c.export(to+" --where record.key==42 --key-encoding long", 0, "1 row")
+	}
+	produce(42, 43, 42)
+	for _, to := range destinations {
+		c.export(to+" --key-encoding text", 1, "'record.key==42' --key-encoding long")
+		c.export(to+" --decode=none", 1, "'record.key==42' --key-encoding long")
+		c.export(to, 0, "2 rows")
+		c.export(to+" --where record.key==42 --key-encoding long", 0, "no new rows")
+	}
+	c.export("t --to new --where record.key==42 --key-encoding huge", 2, "unknown key encoding")
+}
+
+func TestWhereObeysAndRemembersDecode(t *testing.T) {
+	c := start(t)
+	const framed, filter = "\x00\x00\x00\x00\x09abc", `t --to out --where record.value.endsWith("abc")`
+	c.produce(c.client, 0, framed, "other")
+	c.export(filter, 1, "no broker advertises a schema registry")
+	c.export(filter+" --decode=none", 0, "1 row")
+	c.produce(c.client, 0, framed, framed)
+	c.export("t --to out", 0, "2 rows")
 }

@@ -24,7 +24,28 @@ type FilterFlags struct {
 	keyPattern, valuePattern string
 	headers, exactHeaders    []string
 	where                    *pflag.Flag
-	keyEncoding, decoding    string
+	EncodingFlags
+}
+
+// EncodingFlags are --key-encoding and --decode, which say how filters see keys and values.
+type EncodingFlags struct{ keyEncoding, decoding string }
+
+// Add defines the flags.
+func (f *EncodingFlags) Add(cmd *cobra.Command, decodeHelp string) {
+	cli.AddKeyEncodingFlag(cmd, &f.keyEncoding)
+	cmd.Flags().StringVar(&f.decoding, "decode", string(selector.DecodeAuto), decodeHelp)
+	cmd.Flags().Lookup("decode").NoOptDefVal = string(selector.DecodeAll)
+}
+
+// Encodings validates and parses the flags.
+func (f *EncodingFlags) Encodings() (records.KeyEncoding, selector.Decoding, error) {
+	keys := records.KeyEncoding(f.keyEncoding)
+	decoding := selector.Decoding(cmp.Or(map[string]string{"true": "all", "false": "auto"}[f.decoding], f.decoding))
+	err := cmp.Or(keys.Check(), decoding.Check())
+	if err == nil && decoding == selector.DecodeKey && !keys.IsText() {
+		err = errors.New("--decode=key and --key-encoding are mutually exclusive: a key with a schema is named as text")
+	}
+	return keys, decoding, err
 }
 
 // Add defines the flags.
@@ -33,9 +54,7 @@ func (f *FilterFlags) Add(cmd *cobra.Command, decodeHelp string) {
 	f.window.Add(flags)
 	flags.String("key", "", "select only records with exactly this key")
 	f.key = flags.Lookup("key")
-	cli.AddKeyEncodingFlag(cmd, &f.keyEncoding)
-	flags.StringVar(&f.decoding, "decode", string(selector.DecodeAuto), decodeHelp)
-	flags.Lookup("decode").NoOptDefVal = string(selector.DecodeAll)
+	f.EncodingFlags.Add(cmd, decodeHelp)
 	flags.StringArrayVar(&f.exactHeaders, "header", nil,
 		"select only records with exactly this header, as `NAME=VALUE` (repeatable: all must match)")
 	flags.String("where", "", cli.WhereHelp)
@@ -48,13 +67,9 @@ func (f *FilterFlags) Add(cmd *cobra.Command, decodeHelp string) {
 
 // Criteria validates and parses the flags. Relative times are based on now, and warnings are written to stderr.
 func (f *FilterFlags) Criteria(now time.Time, stderr io.Writer) (c selector.Criteria, err error) {
-	c.Where, c.KeyEncoding = f.where.Value.String(), records.KeyEncoding(f.keyEncoding)
-	c.Decoding = selector.Decoding(cmp.Or(map[string]string{"true": "all", "false": "auto"}[f.decoding], f.decoding))
-	if err := cmp.Or(c.KeyEncoding.Check(), c.Decoding.Check()); err != nil {
+	c.Where = f.where.Value.String()
+	if c.KeyEncoding, c.Decoding, err = f.Encodings(); err != nil {
 		return c, err
-	}
-	if c.Decoding == selector.DecodeKey && !c.KeyEncoding.IsText() {
-		return c, errors.New("--decode=key and --key-encoding are mutually exclusive: a key with a schema is named as text")
 	}
 	if f.where.Changed {
 		if err := CheckWhere(c.Where); err != nil {
