@@ -55,45 +55,52 @@ func (e *Evaluator) join(a, b container) ref.Val {
 	return newList(slices.AppendSeq(slices.AppendSeq(make([]ref.Val, 0, size), e.each(a, 1)), e.each(b, 1)))
 }
 
-// equal is CEL's ==, except that it returns nil for operands of different types.
+// equal is CEL's ==, except that it returns nil for operands, or items of them, of different types.
 func (e *Evaluator) equal(a, b ref.Val) ref.Val {
 	first, isText := a.(types.String)
-	if second, areTexts := b.(types.String); isText && areTexts && !startsLikeDate(b) {
+	if second, areTexts := b.(types.String); isText && areTexts && !startsLikeDate(b) && !isTimeOfDay(b) {
 		return types.Bool(e.spend(int64(len(first))/bytesPerStep, 0) && first == second)
 	}
 	if a, b = e.forComparison(a, b); a.Type() != b.Type() && (!isNumber(a) || !isNumber(b)) {
 		return nil
 	}
-	if !isContainer(a) {
-		return types.Bool(e.spend(1+length(a)/bytesPerStep, 0) && types.Equal(a, b) == types.True)
+	if !e.spend(1+length(a)/bytesPerStep, 0) {
+		return types.False
 	}
-	return types.Bool(e.same(a, b))
+	if all, isContainer := a.(container); isContainer {
+		other, _ := b.(container)
+		return e.equalItems(all, other)
+	}
+	return types.Bool(types.Equal(a, b) == types.True)
 }
 
-// same compares values of any types. Inside a list or an object, null equals null, as in the arrays of SQL.
-func (e *Evaluator) same(a, b ref.Val) bool {
-	if !e.spend(1+length(a)/bytesPerStep, 0) {
-		return false
-	}
-	first, isFirst := a.(container)
-	second, isSecond := b.(container)
-	if !isFirst || !isSecond {
-		return isFirst == isSecond && types.Equal(e.forComparison(a, b)) == types.True
-	}
-	if a.Type() != b.Type() || sizeOf(first) != sizeOf(second) {
-		return false
+// equalItems is equal for two lists or two objects. Inside them, null equals null, as in the arrays of SQL. It does not
+// stop at a difference, so that a type error does not depend on the other items.
+func (e *Evaluator) equalItems(a, b container) ref.Val {
+	if sizeOf(a) != sizeOf(b) {
+		return types.False
 	}
 	var index types.Int
-	for key := range e.each(first, buildSteps) {
+	same := true
+	for key := range e.each(a, buildSteps) {
 		if a.Type() == types.ListType {
 			key = index
 		}
 		index++
-		if other := e.lookUp(second, key); other == nil || !e.same(e.lookUp(first, key), other) {
-			return false
+		switch first, second := e.lookUp(a, key), e.lookUp(b, key); {
+		case first == nil || second == nil:
+			same = false
+		case isNull(first) || isNull(second):
+			same = same && isNull(first) && isNull(second)
+		default:
+			result := e.equal(first, second)
+			if result == nil {
+				return nil
+			}
+			same = same && result == types.True
 		}
 	}
-	return true
+	return types.Bool(same)
 }
 
 // isName reports whether a value can name a field of an object.
@@ -208,12 +215,8 @@ func (e *Evaluator) hashed(all container) func(ref.Val, container) ref.Val {
 			keys[duration] = true
 		}
 	}
-	// The result for a value that is not among the items depends only on its type, and on whether it is a time.
-	type miss struct {
-		stored, compared ref.Type
-		result           ref.Val
-	}
-	var misses []miss
+	const maxShapes = 256 // records choose the shapes, and a scan is paid for
+	misses := map[shape]ref.Val{}
 	return func(value ref.Val, all container) ref.Val {
 		compared := e.asTime(value)
 		key := e.keyOf(compared, true)
@@ -227,17 +230,55 @@ func (e *Evaluator) hashed(all container) func(ref.Val, container) ref.Val {
 		case keys[key]:
 			return types.True
 		}
-		for _, known := range misses {
-			if known.stored == value.Type() && known.compared == compared.Type() {
-				return known.result
+		form := e.shapeOf(value, compared)
+		result, known := misses[form]
+		if !known {
+			if result = e.in(value, all); e.fatal == nil && len(misses) < maxShapes {
+				misses[form] = result
 			}
-		}
-		result := e.in(value, all)
-		if e.fatal == nil {
-			misses = append(misses, miss{value.Type(), compared.Type(), result})
 		}
 		return result
 	}
+}
+
+// shape is all that decides the result of `in` for a value that is not among the items: its kind, and those of its own
+// items. A kind takes four bits.
+type shape struct{ kind, items uint64 }
+
+// shapeOf takes a value that has a key, and the result of asTime for it.
+func (e *Evaluator) shapeOf(value, compared ref.Val) shape {
+	form := shape{kind: kindOf(value, compared)}
+	if list, isList := value.(container); isList {
+		for i := range types.Int(sizeOf(list)) {
+			item := list.Get(i)
+			form.items = form.items<<4 | kindOf(item, e.asTime(item))
+		}
+	}
+	return form
+}
+
+func kindOf(value, compared ref.Val) uint64 {
+	const number, text, timeInText, moment, duration, boolean, null, data, list = 1, 2, 3, 4, 5, 6, 7, 8, 9
+	switch value.(type) {
+	case types.Int, types.Uint, types.Double:
+		return number
+	case types.String:
+		if compared.Type() == types.TimestampType {
+			return timeInText
+		}
+		return text
+	case types.Timestamp:
+		return moment
+	case types.Duration:
+		return duration
+	case types.Bool:
+		return boolean
+	case types.Null:
+		return null
+	case types.Bytes:
+		return data
+	}
+	return list
 }
 
 // keyOf returns a key that two values share exactly if they are the same, or nil if the value has none. Of containers,
@@ -246,7 +287,12 @@ func (e *Evaluator) keyOf(value ref.Val, outermost bool) any {
 	const exactDoubles, longestList = 1 << 53, 16
 	e.spend(1+length(value)/bytesPerStep, 0)
 	switch v := value.(type) {
-	case types.String, types.Int, types.Bool, types.Null, types.Duration:
+	case types.String:
+		if at, valid := timeOfDay(value); valid {
+			return at
+		}
+		return value
+	case types.Int, types.Bool, types.Null, types.Duration:
 		return value
 	case types.Timestamp:
 		return [2]int64{v.Unix(), int64(v.Nanosecond())}

@@ -70,6 +70,10 @@ func (e *typeError) Error() string {
 		advice = `; write a time as "2026-03-01" or "2026-03-01T12:00:00Z"`
 	case given == "text and a number", given == "a number and text":
 		advice = "; check the quotes, or convert with double(…) or string(…)"
+	case given == "text and text" && strings.ContainsAny(e.at(), "<>"):
+		advice = `; write a time of day as "9:00" or "21:30:15"`
+	case given == "a list and a list", given == "an object and an object":
+		advice = "; if their items differ in type, check the quotes, or convert with double(…) or string(…)"
 	case given == "text":
 		given = "this text"
 	}
@@ -132,7 +136,7 @@ func (c *compiler) function(name string, operands []term) (function, error) {
 	}
 	switch name {
 	case operators.Less, operators.LessEquals, operators.Greater, operators.GreaterEquals:
-		return func(a, b ref.Val) ref.Val { return standard(c.forComparison(a, b)) }, nil
+		return c.ordering(standard, operands), nil
 	case operators.Add:
 		return c.adder(standard), nil
 	case operators.Subtract, operators.Multiply, operators.Divide:

@@ -140,7 +140,7 @@ func stored(term string, constants []ref.Val) *skip.Condition {
 	c := &skip.Condition{Term: term}
 	for _, constant := range constants {
 		text, isText := constant.(types.String)
-		if !isText || isTime(text) {
+		if !isText || isTime(text) || isTimeOfDay(text) {
 			return nil
 		}
 		c.Values = append(c.Values, []byte(text))
@@ -206,6 +206,9 @@ func canonical(constant ref.Val) (values [][]byte, traits terms.Traits) {
 		traits = terms.Number | terms.Inexact
 	case types.String:
 		if traits = terms.Text; strings.ContainsRune(string(constant), utf8.RuneError) { // it can stand for any bytes
+			return nil, 0
+		}
+		if isTimeOfDay(constant) { // it has many spellings
 			return nil, 0
 		}
 		if isTime(constant) {

@@ -202,6 +202,8 @@ func TestLogicalTypesHaveTheirMeaning(t *testing.T) {
 		expect(map[string]string{
 			`took > "120s"`: "1", `duration(took) > duration("2m")`: "1", `took in ["1m30s", "500ms"]`: "02", `took in ["10m"]`: "1",
 			`day > "2026-02-28" && clock < "10:00" && price == 10`: "0", `data in ["abc"]`: "0", `data in ["YWJj"]`: "0",
+			`clock > "8:30" && clock >= "9:00" && clock <= "9:00" && clock == "09:00" && clock in ["9:00"]`: "0",
+			`clock > "9am"`: `write a time of day as "9:00"`,
 			`data == "abc" && data == "YWJj" && data == b"abc" && string(data).contains("b")`: "0",
 		}).
 		expectFields("took,day,price,data", `{"took":"90s","day":"2026-03-01","price":10.0,"data":"YWJj"}`)

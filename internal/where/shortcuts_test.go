@@ -12,7 +12,8 @@ func TestAConstantListGivesTheResultsOfAListInTheRecord(t *testing.T) {
 	values := []string{
 		`null`, `1`, `1.0`, `1.5`, `-0.0`, `0`, `9007199254740993`, `9007199254740992.0`, `true`, `"1"`, `"a"`,
 		`"2026-03-01"`, `"2026-03-01T01:00:00+01:00"`, `"2026-03-02"`, `"2026-03-0x"`, `[]`, `[1.0,null]`, `[1,null]`,
-		`["2026-03-01"]`, `[[1]]`, `{"a":1}`,
+		`["2026-03-01"]`, `[[1]]`, `{"a":1}`, `["a",1]`, `["b","1"]`, `["a"]`, `"9:00"`, `"09:00:00"`, `["9:00"]`,
+		`["09:00:00.0"]`,
 	}
 	for _, operand := range []string{`v`, `(type(v) == string && size(v) > 9 ? timestamp(v) : v)`} {
 		scanned := compiled(t, operand+` in l`, Options{})

@@ -1,6 +1,7 @@
 package where
 
 import (
+	"slices"
 	"strings"
 	"time"
 
@@ -30,7 +31,70 @@ func (e *Evaluator) forComparison(a, b ref.Val) (_, _ ref.Val) {
 			return first, second
 		}
 	}
+	if first, isClock := timeOfDay(a); isClock {
+		if second, isClock := timeOfDay(b); isClock {
+			return types.Int(first), types.Int(second)
+		}
+	}
 	return e.asTimes(e.asTypeOf(a, b), e.asTypeOf(b, a))
+}
+
+// clock is a time of day in nanoseconds.
+type clock int64
+
+// timeOfDay parses text such as 9:00, 24:00 or 21:30:15.5.
+func timeOfDay(value ref.Val) (_ clock, valid bool) {
+	text, _ := value.(types.String)
+	if len(text) < len("9:00") || len(text) > len("15:04:05.999999999") || text[1] != ':' && text[2] != ':' {
+		return 0, false
+	}
+	rest, fraction, hasFraction := strings.Cut(string(text), ".")
+	hours, rest, _ := strings.Cut(rest, ":")
+	minutes, seconds, hasSeconds := strings.Cut(rest, ":")
+	const nanoDigits = 9
+	if hours == "" || len(minutes) != 2 || hasSeconds && len(seconds) != 2 ||
+		hasFraction && (!hasSeconds || fraction == "" || len(fraction) > nanoDigits) {
+		return 0, false
+	}
+	unit, total := time.Second, time.Duration(0)
+	for range len(fraction) {
+		unit /= 10
+	}
+	units := [...]time.Duration{time.Hour, time.Minute, time.Second, unit}
+	for i, digits := range [...]string{hours, minutes, seconds, fraction} {
+		var n time.Duration
+		for _, digit := range digits {
+			if digit < '0' || digit > '9' {
+				return 0, false
+			}
+			n = 10*n + time.Duration(digit-'0')
+		}
+		if i > 0 && n*units[i] >= units[i-1] {
+			return 0, false
+		}
+		total += n * units[i]
+	}
+	return clock(total), true
+}
+
+func isTimeOfDay(value ref.Val) bool {
+	_, valid := timeOfDay(value)
+	return valid
+}
+
+// ordering returns <, <=, > or >=. It does not accept a time of day together with a constant such as "9am", whose
+// order as text would be meaningless.
+func (e *Evaluator) ordering(standard function, operands []term) function {
+	odd := slices.ContainsFunc(operands, func(operand term) bool {
+		text, _ := operand.constant.(types.String)
+		return text != "" && '0' <= text[0] && text[0] <= '9' && !isTimeOfDay(text)
+	})
+	return func(a, b ref.Val) ref.Val {
+		if odd && (isTimeOfDay(a) || isTimeOfDay(b)) {
+			return nil
+		}
+		return standard(e.forComparison(a, b))
+	}
 }
 
 func startsLikeDate(value ref.Val) bool {

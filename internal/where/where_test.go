@@ -312,3 +312,47 @@ func TestCommonSpellingsOfATimeAreEqual(t *testing.T) {
 		}
 	}
 }
+
+func TestItemsOfDifferentTypesAreATypeError(t *testing.T) {
+	for want, expressions := range map[string][]string{
+		"true": {`[status, count] in [["failed", 3.0]]`, `[status, count] in [["a", "b"], ["failed", 3]]`},
+		"false": {
+			`[status, count] in [["failed", 4]]`, `[status, count] in [["a", "b"], ["a", 3]]`, `[note, count] == ["a", 3]`,
+			`[count] == ["3", 1]`,
+		},
+		"if their items differ in type": {
+			`[status, count] in [["failed", "3"]]`, `[status, count] in [["sent", "3"]]`, `[note, count] in [["a", "3"]]`,
+			`[status, count] != ["failed", "3"]`, `[[count]] == [["3"]]`, `to == {"city": 1}`, `[to] == [[1]]`,
+		},
+	} {
+		for _, expression := range expressions {
+			got := outcome(compiled(t, expression, Options{}), order())
+			if got != want && (!strings.Contains(want, " ") || !strings.Contains(got, want)) {
+				t.Errorf("%s: %s\nwant %s", expression, got, want)
+			}
+		}
+	}
+}
+
+func TestTimesOfDayAreComparedByMeaning(t *testing.T) {
+	record := &kgo.Record{Value: []byte(`{"at":"10:00:00","later":"10:00:00.25","odd":"9:60"}`)}
+	for _, expression := range []string{
+		`at > "9:00" && at <= "10:00" && at < "24:00" && at == "10:00" && at != "10:00:01" && at.startsWith("10:")`,
+		`later > at && later < "10:00:00.3" && later == "10:00:00.250"`, `at in ["10:00"] && [at, 1] in [["10:00", 1]]`,
+		`odd != "10:00" && odd > "10:00" && at != "10:00.0" && at != "10:00:00."`,
+	} {
+		if got := outcome(compiled(t, expression, Options{}), record); got != "true" {
+			t.Errorf("%s: %s", expression, got)
+		}
+	}
+	for _, expression := range []string{`at > "9"`, `"9:00 PM" > at`, `at <= "9.30"`} {
+		if got := outcome(compiled(t, expression, Options{}), record); !strings.Contains(got, "write a time of day as") {
+			t.Errorf("%s: %s", expression, got)
+		}
+	}
+	for _, expression := range []string{`at == "10:00"`, `record.key in ["10:00"]`} {
+		if compiled(t, expression, Options{}).Condition("t", true) != nil {
+			t.Errorf("%s: an index would miss the other spellings", expression)
+		}
+	}
+}
