@@ -47,6 +47,24 @@ func TestConsoleDeletesOffsetsOfOneTopic(t *testing.T) {
 	})
 }
 
+func TestGroupLagIsALowerBoundIfRecordsHaveNoCommittedOffset(t *testing.T) {
+	testbed.InReplicated(t, 1, func(c *testbed.Cluster) {
+		c.CreateTopic("read", 2, nil)
+		c.ProduceBatches("read", 0, 0, 20)
+		c.CommitOffsets("g", "read", 1)
+		reader := c.Client(kgo.ConsumerGroup("g"), kgo.ConsumeTopics("read"), kgo.DisableAutoCommit())
+		defer reader.Close()
+		testbed.Must(c.T, reader.PollFetches(c.Ctx()).Err())
+		for _, bound := range []bool{false, true} {
+			group := testbed.Sees[view.Group](c.NewVisitor(1), "/groups/g")
+			if group.Summary.Lag != 19 || group.LagAtLeast != bound || group.Summary.AtLeast != bound {
+				c.Errorf("want a lower bound %t: %+v", bound, group)
+			}
+			c.ProduceBatches("read", 1, 0, 5)
+		}
+	})
+}
+
 func TestConsoleManagesUsersAndQuotas(t *testing.T) {
 	testbed.InCluster(t, 1, 1, nil, func(c *testbed.Cluster) {
 		c.Begin(1)

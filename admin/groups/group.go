@@ -45,10 +45,15 @@ func (a *API) group(r *http.Request, c *call.Caller) (view.Group, error) {
 	for i, p := range rows[0].partitions {
 		rows[0].partitions[i].Member = g.owners[kafka.TopicPartition{Topic: p.Topic, Partition: p.Partition}]
 	}
+	summary := rows[0].GroupRow
+	atLeast := summary.Lag >= 0 && slices.ContainsFunc(rows[0].partitions, func(p view.GroupPartition) bool {
+		return p.Lag < 0 && (p.End < 0 || p.End > p.Start)
+	})
+	summary.AtLeast = summary.AtLeast || atLeast && summary.LagSeconds >= 0
 	deletion := c.Change(access.Delete, acl.Group(g.name))
 	return view.Group{
-		Summary: rows[0].GroupRow, Coordinator: int32(g.coordinator), Assignor: g.assignor, Members: g.members,
-		Partitions: rows[0].partitions, Silent: look.Silent(), Streams: g.streams,
+		Summary: summary, Coordinator: int32(g.coordinator), Assignor: g.assignor, Members: g.members,
+		Partitions: rows[0].partitions, Silent: look.Silent(), Streams: g.streams, LagAtLeast: atLeast,
 		Share: g.shareDetails(progress, rows[0].partitions),
 		Actions: view.GroupActions{
 			Reset: g.ifEmpty(c.Change(access.Read, acl.Group(g.name))), DeleteOffsets: deletion, Delete: g.ifEmpty(deletion),

@@ -20,8 +20,8 @@ type GroupRow struct {
 	Members int    `json:"members"` // -1 without Describe on the group
 	// Number of topics with committed offsets, among those that the caller may describe; 0 without Describe on the group.
 	Topics int `json:"topics"`
-	// Total lag in offsets, in the topics that the caller may describe. It is -1 without Describe on the group, if a
-	// leader has not responded, or if the group has partitions but no committed offset.
+	// Total lag of the committed offsets, in the topics that the caller may describe. It is -1 without Describe on the
+	// group, if a leader has not responded, or if the group has partitions but no committed offset.
 	Lag        int64   `json:"lag,string"`
 	LagSeconds float64 `json:"lag_seconds"` // age of the oldest unconsumed record; -1 if unknown
 	// True if `lag_seconds` is only a lower bound, because that of a partition is one, or is unknown.
@@ -38,6 +38,8 @@ type Group struct {
 	Partitions  []GroupPartition `json:"partitions"`
 	Silent      []int32          `json:"silent"` // brokers that did not respond
 	Actions     GroupActions     `json:"actions"`
+	// True if the summary's `lag` is only a lower bound, because an assigned partition has records but no committed offset.
+	LagAtLeast bool `json:"lag_at_least"`
 	// Streams is set for a streams group.
 	Streams *StreamsGroup `json:"streams,omitempty"`
 }

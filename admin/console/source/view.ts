@@ -260,6 +260,7 @@ export type Group = {
   partitions: GroupPartition[];
   silent: number[];
   actions: GroupActions;
+  lag_at_least: boolean;
   streams?: (StreamsGroup | null);
 };
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/firnlog/firn/cmd/firn/cli"
 	"github.com/firnlog/firn/internal/human"
+	"github.com/firnlog/firn/internal/kafka"
 )
 
 func (d *groupDescriptions) WriteText(w io.Writer) error {
@@ -23,9 +24,15 @@ func (d *groupDescriptions) WriteText(w io.Writer) error {
 }
 
 func (g *groupDescription) WriteText(w io.Writer) error {
-	fmt.Fprintf(w, "group %s: %s, %s, assignor %s, coordinator %d, %s, lag %d\n", cli.Printable(g.Group),
+	bound := ""
+	if !kafka.IsImportPosition(g.Group) && slices.ContainsFunc(g.Partitions, func(p groupPartition) bool {
+		return p.Lag == nil && (p.Start == nil || p.End == nil || *p.End > *p.Start)
+	}) {
+		bound = " or more"
+	}
+	fmt.Fprintf(w, "group %s: %s, %s, assignor %s, coordinator %d, %s, lag %d%s\n", cli.Printable(g.Group),
 		cli.Printable(g.Type), g.State, cli.OrDash(cli.Printable(g.Assignor)), g.Coordinator,
-		human.Count(len(g.Members), "member"), g.Lag)
+		human.Count(len(g.Members), "member"), g.Lag, bound)
 	for _, status := range g.Status {
 		fmt.Fprintln(w, cli.Printable(status))
 	}

@@ -61,6 +61,16 @@ func TestTheLagOfAGroup(t *testing.T) {
 	}
 }
 
+func TestATotalLagThatLeavesOutRecordsIsALowerBound(t *testing.T) {
+	for end, want := range map[int64]string{3: "lag 6\n", 4: "lag 6 or more\n"} {
+		g := groupDescription{Lag: 6, Partitions: []groupPartition{{Lag: new(int64(6))}, {Start: new(int64(3)), End: &end}}}
+		var text bytes.Buffer
+		if err := g.WriteText(&text); err != nil || !bytes.Contains(text.Bytes(), []byte(want)) {
+			t.Errorf("%s, %v: want %s", &text, err, want)
+		}
+	}
+}
+
 func seekOf(t *testing.T, flag, value string, args ...string) *seekRequest {
 	t.Helper()
 	s := &seekRequest{}

@@ -58,7 +58,7 @@ function Details({ group }: { group: view.Group }) {
       <Facts
         facts={{
           State: <State state={summary.state} />,
-          "Lag (records)": count(summary.lag),
+          "Lag (records)": `${group.lag_at_least ? "≥ " : ""}${count(summary.lag)}`,
           "Lag (time)": lagTime(summary),
           Members: count(summary.members),
           Coordinator: `broker ${coordinator}`,
