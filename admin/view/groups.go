@@ -38,7 +38,8 @@ type Group struct {
 	Partitions  []GroupPartition `json:"partitions"`
 	Silent      []int32          `json:"silent"` // brokers that did not respond
 	Actions     GroupActions     `json:"actions"`
-	// True if the summary's `lag` is only a lower bound, because an assigned partition has records but no committed offset.
+	// True if the summary's `lag` is only a lower bound, because an assigned partition has records but no committed
+	// offset.
 	LagAtLeast bool `json:"lag_at_least"`
 	// Streams is set for a streams group.
 	Streams *StreamsGroup `json:"streams,omitempty"`

@@ -149,7 +149,8 @@ func (t *Table) committed() (*Plan, error) {
 		return nil, err
 	}
 	version := properties[keyVersion]
-	if n, _ := strconv.Atoi(version); n != Version && (n < windowVersion || n > encodingVersion) {
+	n, _ := strconv.Atoi(version)
+	if n != Version && (n < windowVersion || n > encodingVersion) {
 		return nil, fmt.Errorf("the table's property %s is %.20q, but release %s supports %d",
 			keyVersion, version, buildinfo.Release, Version)
 	}
@@ -165,8 +166,7 @@ func (t *Table) committed() (*Plan, error) {
 	if err == nil && version == strconv.Itoa(exclusionVersion) && !last.Layout.excludes() {
 		err = errors.New("it lacks the excluded fields")
 	}
-	if err == nil && (version == strconv.Itoa(whereVersion) && last.Layout.Where == "" ||
-		version == strconv.Itoa(encodingVersion) && last.Layout.encodingFlags() == "") {
+	if err == nil && n >= whereVersion && version != last.Layout.tableVersion() {
 		err = errors.New("it lacks the expression")
 	}
 	if err != nil {
