@@ -32,9 +32,9 @@ const (
 type importJob struct {
 	topic *topic
 	files []*importFile
-	// With the part replay, the rows come from this topic. It also has those of the unread files.
-	source *topic
-	unread []*importFile
+	// With the part replay, the rows come from these topics. They also have those of the unread files.
+	sources []*topic
+	unread  []*importFile
 
 	mu     sync.Mutex // guards the fields below
 	killed bool
@@ -69,7 +69,11 @@ func imports(a *actor) {
 			return created
 		}
 		if a.has("replay") {
-			j.fillSource(a, create("replayed"))
+			sources := []*topic{create("replayed")}
+			if a.random.IntN(2) == 0 {
+				sources = append(sources, create("replayed-too"))
+			}
+			j.fillSources(a, sources)
 		}
 		j.topic = create(importedTopic)
 	})
@@ -92,7 +96,7 @@ func (j *importJob) step(a *actor) {
 		j.addFile(a)
 	}
 	files := slices.Compact([]*importFile{j.files[len(j.files)-1], oneOf(a.random, j.files...)})
-	if j.source == nil && a.random.IntN(4) == 0 {
+	if j.sources == nil && a.random.IntN(4) == 0 {
 		if len(j.files) < maxImportFiles {
 			j.addFile(a)
 		}
@@ -132,22 +136,27 @@ func (j *importJob) finish(a *actor) {
 }
 
 func (j *importJob) addFile(a *actor) {
-	if j.source != nil {
+	if j.sources != nil {
 		j.files, j.unread = append(j.files, j.unread[0]), j.unread[1:]
 		return
 	}
 	f := &importFile{name: fmt.Sprint("file-", len(j.files), ".jsonl"), rows: 1 + a.random.IntN(60), first: time.Now()}
+	f.write(a, 0, 1)
+	j.files = append(j.files, f)
+}
+
+// write stores the rows first, first+step and so on.
+func (f *importFile) write(a *actor, first, step int) {
 	var text []byte
-	for row := range f.rows {
+	for row := first; row < f.rows; row += step {
 		text = fmt.Appendf(text, "{\"id\":%q}\n", f.key(row))
 	}
 	a.must("write "+f.name, os.WriteFile(f.name, text, 0o644))
-	j.files = append(j.files, f)
 }
 
 func (j *importJob) run(ctx context.Context, a *actor, files []*importFile) error {
 	j.setKilled(false)
-	if j.source != nil {
+	if j.sources != nil {
 		return j.replay(ctx, a, oneOf(a.random, files...))
 	}
 	arguments := []string{

@@ -7,6 +7,7 @@ import (
 	"context"
 	"encoding/json"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/firnlog/firn/cmd/firn/cli"
@@ -15,21 +16,27 @@ import (
 
 const replayContinued = "a replay continued what an interrupted one had committed"
 
-// fillSource imports all files into another topic before the storm. The job then replays the rows of each from there.
-func (j *importJob) fillSource(a *actor, source *topic) {
-	j.topic = source
+// fillSources spreads the rows of each file over other topics before the storm. The job then replays them from there.
+func (j *importJob) fillSources(a *actor, sources []*topic) {
 	for range maxImportFiles {
 		j.addFile(a)
 	}
-	a.within(wholeTimeout, "the source of the replays is filled", func() error {
-		ctx, cancel := request()
-		defer cancel()
-		return j.run(ctx, a, j.files)
-	})
+	for n, source := range sources {
+		j.topic = source
+		for _, f := range j.files {
+			f.rows = max(f.rows, len(sources))
+			f.write(a, n, len(sources))
+		}
+		a.within(wholeTimeout, "the source of the replays is filled", func() error {
+			ctx, cancel := request()
+			defer cancel()
+			return j.run(ctx, a, j.files)
+		})
+	}
 	for _, f := range j.files {
 		f.done, f.groups, f.transactions = time.Time{}, nil, nil
 	}
-	j.source, j.unread, j.files = source, j.files, nil
+	j.sources, j.unread, j.files = sources, j.files, nil
 }
 
 // replay copies the rows of a file. If it reports missing offsets, the check requires a loss that explains them.
@@ -37,12 +44,16 @@ func (j *importJob) replay(ctx context.Context, a *actor, f *importFile) error {
 	var output bytes.Buffer
 	command, begun := replay.Command(), time.Now()
 	command.SilenceUsage, command.SilenceErrors = true, true
-	command.SetArgs([]string{
-		j.source.name, "--to", j.topic.name, "--brokers", oneOf(a.random, a.brokers()...).address(), "--from-brokers",
-		"--filter-key", "^" + f.name + ":", "--repartition", "--allow-missing", "--format", "json", "--no-progress",
+	var topics []string
+	for _, source := range j.sources {
+		topics = append(topics, source.name)
+	}
+	command.SetArgs(append(topics,
+		"--to", j.topic.name, "--brokers", oneOf(a.random, a.brokers()...).address(), "--from-brokers",
+		"--filter-key", "^"+f.name+":", "--repartition", "--allow-missing", "--format", "json", "--no-progress",
 		"--batch-size", "1000", "--rate", oneOf(a.random, "0", "20"),
 		oneOf(a.random, "--in-order", "--in-order=false", "--speed=1000x"),
-	})
+	))
 	command.SetOut(&output)
 	command.SetErr(io.Discard)
 	err := command.ExecuteContext(ctx)
@@ -50,9 +61,13 @@ func (j *importJob) replay(ctx context.Context, a *actor, f *importFile) error {
 		Group   string
 		Earlier int
 		Done    bool
+		Topics  []struct{ Group string }
 	}
 	if json.Unmarshal(output.Bytes(), &result) == nil {
-		f.groups, f.transactions = []string{result.Group}, []string{result.Group}
+		f.groups, f.transactions = nil, []string{result.Group}
+		for _, one := range result.Topics {
+			f.groups = append(f.groups, one.Group)
+		}
 	}
 	a.tracef("replayed %s: %+v, %v", f.name, result, err)
 	if f.done.IsZero() && result.Earlier > 0 {
@@ -71,5 +86,5 @@ func (j *importJob) replay(ctx context.Context, a *actor, f *importFile) error {
 
 // lostSource needs the model's mutex.
 func (j *importJob) lostSource(f *importFile) bool {
-	return j.source != nil && (&importJob{topic: j.source}).lostRows(f.first)
+	return slices.ContainsFunc(j.sources, func(t *topic) bool { return (&importJob{topic: t}).lostRows(f.first) })
 }
