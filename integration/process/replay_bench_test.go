@@ -11,6 +11,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -23,6 +24,7 @@ import (
 
 var (
 	mergePartitions = flag.Int("merge-partitions", 500, "the partitions of BenchmarkOrderedReplay")
+	mergeTopics     = flag.Int("merge-topics", 1, "the topics over which BenchmarkOrderedReplay spreads its partitions")
 	mergeMB         = flag.Int("merge-mb", 8, "the size of each partition of BenchmarkOrderedReplay")
 	mergeCompressed = flag.Bool("merge-compressed", false, "the producer of BenchmarkOrderedReplay compresses with zstd")
 )
@@ -49,13 +51,16 @@ func BenchmarkOrderedReplay(b *testing.B) {
 	}))
 	defer distant.Close()
 	n := Serve(b, Options{Env: s3.Environment(), Set: []string{"firn.object.store=" + s3.URL(testBucket, s3Folder)}})
-	writeColdOrders(b, n)
+	arguments := []string{"replay"}
+	for number := range *mergeTopics {
+		arguments = append(arguments, writeColdOrders(b, n, number))
+	}
 	replay := func(to string, flags ...string) (seconds, bytes, memory, scratch float64) {
 		downloaded.Store(0)
-		command := exec.Command(Firn(b), append([]string{
-			"replay", "orders", "--to", to, "--create", "-c", "remote.storage.enable=false", "-b", n.Kafka,
+		command := exec.Command(Firn(b), slices.Concat(arguments, []string{
+			"--to", "%t-" + to, "--create", "-c", "remote.storage.enable=false", "-b", n.Kafka,
 			"--from-bucket", fmt.Sprintf("s3://%s/%s?endpoint=%s", testBucket, s3Folder, distant.URL),
-		}, flags...)...)
+		}, flags)...)
 		command.Env, command.Stderr = append(os.Environ(), s3.Environment()...), os.Stderr
 		began, before, ended := time.Now(), n.processorTime(), make(chan error)
 		if err := command.Start(); err != nil {
@@ -101,11 +106,12 @@ func scratchBytesOf(pid int) (bytes float64) {
 	return bytes
 }
 
-// writeColdOrders fills the topic orders with JSON in the order of time, and waits until all of it is uploaded.
-func writeColdOrders(b *testing.B, n *Node) {
+// writeColdOrders fills one of the topics with JSON in the order of time, and waits until all of it is uploaded.
+func writeColdOrders(b *testing.B, n *Node, number int) (topic string) {
 	const recordBytes = 500
-	partitions, each := *mergePartitions, *mergeMB*1e6/recordBytes
-	n.CreateTopic("orders", int32(partitions), "retention.ms=-1", "remote.storage.enable=true")
+	topic = fmt.Sprint("orders", number)
+	partitions, each := *mergePartitions / *mergeTopics, *mergeMB*1e6/recordBytes
+	n.CreateTopic(topic, int32(partitions), "retention.ms=-1", "remote.storage.enable=true")
 	codec := kgo.NoCompression()
 	if *mergeCompressed {
 		codec = kgo.ZstdCompression()
@@ -116,7 +122,7 @@ func writeColdOrders(b *testing.B, n *Node) {
 	for partition := range partitions {
 		batch := make([]*kgo.Record, each)
 		for i := range batch {
-			ms := 1_700_000_000_000 + int64(i*partitions+partition)*10
+			ms := 1_700_000_000_000 + int64(i**mergePartitions+partition**mergeTopics+number)*10
 			value := fmt.Appendf(make([]byte, 0, recordBytes+80), `{"order":"%016x","time":%d,"customer":%d,"status":"paid","items":[`,
 				random.Uint64(), ms, random.IntN(1e6))
 			for len(value) < recordBytes-50 {
@@ -124,18 +130,18 @@ func writeColdOrders(b *testing.B, n *Node) {
 					random.IntN(2000), 1+random.IntN(3), random.IntN(100))
 			}
 			batch[i] = &kgo.Record{
-				Topic: "orders", Partition: int32(partition), Timestamp: time.UnixMilli(ms), Value: append(value, "{}]}"...),
+				Topic: topic, Partition: int32(partition), Timestamp: time.UnixMilli(ms), Value: append(value, "{}]}"...),
 			}
 		}
 		if err := client.ProduceSync(b.Context(), batch...).FirstErr(); err != nil {
 			b.Fatal(err)
 		}
 	}
-	n.CLI("topic", "alter", "orders", "-c", "firn.remote.roll.ms=1000").Output(b)
+	n.CLI("topic", "alter", topic, "-c", "firn.remote.roll.ms=1000").Output(b)
 	ctx, cancel := context.WithTimeout(b.Context(), 15*time.Minute)
 	defer cancel()
 	for uploaded := 0; uploaded < partitions; <-time.After(time.Second) {
-		listed, err := kadm.NewClient(client).ListLatestRemoteOffsets(ctx, "orders")
+		listed, err := kadm.NewClient(client).ListLatestRemoteOffsets(ctx, topic)
 		if ctx.Err() != nil {
 			b.Fatalf("only %d partitions are uploaded: %v", uploaded, err)
 		}
@@ -146,4 +152,5 @@ func writeColdOrders(b *testing.B, n *Node) {
 			}
 		})
 	}
+	return topic
 }
