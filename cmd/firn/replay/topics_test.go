@@ -11,6 +11,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/firnlog/firn/internal/kafka"
 )
 
 // interleave creates the topics a and b, and writes records that are one minute apart. Every third one goes to b.
@@ -45,6 +47,16 @@ func TestSeveralTopicsAreCopiedOnceEach(t *testing.T) {
 	if result.Records != 300 || !result.Done || result.Topic != "a,b" || result.Topics[1].To != "b-2" ||
 		result.Topics[1].Records != 100 || result.Topics[0].Group == result.Topics[1].Group {
 		t.Errorf("the result is %+v", result)
+	}
+	admin := kadm.NewClient(s.client())
+	listed, err := admin.ListTopics(t.Context())
+	s.must(err)
+	for _, one := range result.Topics { // the receipts of erasures rely on this
+		offsets, err := admin.FetchOffsets(t.Context(), one.Group)
+		from := fmt.Sprintf(`"from":"%s"`, kafka.TopicID(listed[one.Topic].ID))
+		if s.must(err); !strings.Contains(offsets[one.To][0].Metadata, from) {
+			t.Errorf("the position in %s lacks %s: %v", one.To, from, offsets)
+		}
 	}
 	s.firn("replay a b a --to %t-2", 0, "b: this replay is already done", "200 in earlier runs", "100 in earlier runs")
 	for _, topic := range []string{"a", "b"} { // a target that is created again is the only one that is filled again
