@@ -48,9 +48,9 @@ func (b *bucketFlags) addFlags(cmd *cobra.Command) {
 func (b *bucketFlags) wanted() bool { return b.store != "" }
 
 // check validates the flags and returns the topic arguments. Because the value of --from-bucket is optional, pflag
-// treats the URL in `--from-bucket URL` as an argument; check moves it from args to b.store. several allows
-// more than one topic.
-func (b *bucketFlags) check(changed func(name string) bool, args []string, several bool) (topics []string, err error) {
+// treats the URL in `--from-bucket URL` as an argument; check moves it from args to b.store. most limits
+// the number of topics.
+func (b *bucketFlags) check(changed func(name string) bool, args []string, most int) (topics []string, err error) {
 	if !changed("from-bucket") {
 		for _, name := range []string{"no-broker", "cluster", "lease", "resume", "http"} {
 			if changed(name) {
@@ -76,7 +76,7 @@ func (b *bucketFlags) check(changed func(name string) bool, args []string, sever
 	switch {
 	case b.store == "":
 		return nil, errors.New("--from-bucket is empty: specify the URL of the object store, or the flag without a value")
-	case len(args) == 0 || len(args) > 1 && !several:
+	case len(args) == 0 || len(args) > most:
 		return nil, fmt.Errorf("--from-bucket reads one topic, not %d, unless you add --in-order", len(args))
 	case b.lease <= 0:
 		return nil, errors.New("--lease must be positive")

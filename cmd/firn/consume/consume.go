@@ -172,7 +172,11 @@ func (c *Request) writeSchema(w io.Writer) error {
 
 // check validates the flags without contacting the cluster, and returns the record formatter.
 func (c *Request) check(cmd *cobra.Command, args []string) (records.Output, error) {
-	args, err := c.bucket.check(cmd.Flags().Changed, args, c.inOrder)
+	fromBucket := 1
+	if c.inOrder {
+		fromBucket = len(args)
+	}
+	args, err := c.bucket.check(cmd.Flags().Changed, args, fromBucket)
 	if err = cmp.Or(err, c.checkOrder(cmd.Flags().Changed)); err != nil {
 		return nil, err
 	}

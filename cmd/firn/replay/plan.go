@@ -20,8 +20,8 @@ import (
 // A plan that follows another or copies schemas has laterPlanVersion, so that release 0.7 does not resume it.
 const planVersion, laterPlanVersion = 1, 2
 
-// plan holds the source offsets that a replay copies from one topic, and its progress. Each transaction commits the plan together with
-// the records (see docs/internals/format.md).
+// plan holds the source offsets that a replay copies from one topic, and its progress. Each transaction commits the
+// plan together with the records (see docs/internals/format.md).
 type plan struct {
 	Version int            `json:"version"`
 	Window  records.Window `json:"window"`
