@@ -28,19 +28,6 @@ type Chunk struct {
 // Wants reports whether an offset is within the split's range.
 func (c *Chunk) Wants(offset int64) bool { return offset >= c.Split.From && offset < c.Split.To }
 
-// Joined returns the batches as one contiguous slice. It moves them in place to close the gaps left by filtered
-// batches.
-func (c *Chunk) Joined() []byte {
-	size := 0
-	for i, batch := range c.Batches {
-		if &batch[0] != &c.data[size] {
-			c.Batches[i] = c.data[size : size+copy(c.data[size:], batch)]
-		}
-		size += len(batch)
-	}
-	return c.data[:size]
-}
-
 // parse divides the data of a split into batches, and returns a Chunk with the batches that overlap the split's offset
 // range and pass the reader's filters.
 func (r *Reader) parse(split Split, tail *segment.Tail, data []byte) (*Chunk, error) {

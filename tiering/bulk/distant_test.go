@@ -107,7 +107,8 @@ func TestAValueMayAliasItsChunkUntilItsVisit(t *testing.T) {
 		want = append(want, batch...)
 		return nil
 	}))
-	must(t, Read(t.Context(), reader, h.snapshot.Ranges(), func(chunk *Chunk) ([]byte, error) { return chunk.Joined(), nil },
+	joined := func(chunk *Chunk) ([]byte, error) { return slices.Concat(chunk.Batches...), nil }
+	must(t, Read(t.Context(), reader, h.snapshot.Ranges(), joined,
 		func(_ Delivered, batches []byte) error {
 			got = append(got, batches...)
 			return nil
