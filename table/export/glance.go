@@ -77,7 +77,8 @@ func (e *Export) glanceAt(ctx context.Context, plan *Plan, ranges []Range) ([]gl
 func (g *glance) read(ctx context.Context, source Source, chosen *rowFilter, maxRecords, maxBytes int) error {
 	var it record.Iterator
 	window := g.plan.Layout.Window
-	_, err := readPastGaps(ctx, source, Reading{Range: g.Range, Glance: true}, func(batch record.Batch, wanted Range) error {
+	reading := Reading{Range: g.Range, Glance: true}
+	_, err := readPastGaps(ctx, source, reading, func(batch record.Batch, wanted Range) error {
 		if (!window.IsZero() || chosen != nil) && g.stored > searchBytes && g.anyFound.Load() {
 			return errEnough
 		}
