@@ -65,6 +65,7 @@ type distantStore struct {
 type coldKey struct {
 	firn       string // the binary that has written it
 	partitions int
+	pack       string // firn.remote.pack
 }
 
 // coldTopic is a topic whose records are all in a bucket, with the data directory of its stopped broker.
@@ -186,7 +187,7 @@ func (b *bench) coldTopic(
 	if err != nil {
 		return nil, err
 	}
-	key := coldKey{b.options.firn, partitions}
+	key := coldKey{b.options.firn, partitions, settings["firn.remote.pack"]}
 	if kept, ok := store.topics[key]; ok {
 		return kept, nil
 	}

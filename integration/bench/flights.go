@@ -10,6 +10,7 @@ import (
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/integration/bench/replay"
 	"github.com/firnlog/firn/integration/bench/report"
+	"github.com/firnlog/firn/internal/human"
 )
 
 const (
@@ -24,6 +25,17 @@ func flightsRows() []entry {
 	const topicIs = "1 GB of the demo's flights in uncompressed batches of 16 KiB, with the Java consumer's fetch sizes"
 	metrics := []report.Metric{report.Rate, report.PerStoredByte, report.CPUPerGB, report.Busy, report.Resident}
 	once := report.Goal{Metric: report.PerStoredByte, Absolute: true, AtMost: true, Value: 1.15}
+	codecs := func(partitions int) entry {
+		e := distantEntry(report.Row{
+			Name: fmt.Sprint("s3-replay-columns-", partitions), Seconds: 120, ByName: true,
+			Metrics: []report.Metric{report.Rate, report.CPUPerGB, report.Downloaded, report.Resident},
+			What:    "One consumer reads " + topicIs + ", from " + human.Count(partitions, "partition"),
+		}, func(b *bench, ctx context.Context) (report.Result, error) {
+			return b.codecsRow(ctx, partitions)
+		})
+		e.Subject, e.Base = "columns", "zstd"
+		return e
+	}
 	return []entry{
 		distantEntry(report.Row{
 			Name: "s3-replay-paced", Seconds: 120, Metrics: metrics,
@@ -40,17 +52,42 @@ func flightsRows() []entry {
 		}, func(b *bench, ctx context.Context) (report.Result, error) {
 			return b.flightsRow(ctx, 8, map[string]string{}, 0)
 		}),
+		codecs(1), codecs(64),
 	}
+}
+
+func (b *bench) codecsRow(ctx context.Context, partitions int) (report.Result, error) {
+	columns, _, err := b.flightsScan(ctx, partitions, map[string]string{"firn.remote.pack": "columns"}, 0)
+	if err != nil {
+		return report.Result{}, err
+	}
+	zstd, _, err := b.flightsScan(ctx, partitions, map[string]string{"firn.remote.pack": "zstd"}, 0)
+	if err != nil {
+		return report.Result{}, err
+	}
+	return b.compare(ctx, comparison{subject: columns, base: &zstd})
 }
 
 func (b *bench) flightsRow(
 	ctx context.Context, partitions int, settings map[string]string, bytesPerSecond float64,
 ) (report.Result, error) {
+	subject, t, err := b.flightsScan(ctx, partitions, settings, bytesPerSecond)
+	if err != nil {
+		return report.Result{}, err
+	}
+	base := b.plainSide(replay.Plain{InFlight: plainInFlight, Ranges: t.ranges(t.objects)})
+	return b.compare(ctx, comparison{subject: subject, base: base})
+}
+
+// flightsScan fills a topic with flights, and returns the side that reads it from the bucket.
+func (b *bench) flightsScan(
+	ctx context.Context, partitions int, settings map[string]string, bytesPerSecond float64,
+) (side, *coldTopic, error) {
 	t, err := b.coldTopic(ctx, partitions, settings, func(r *running, t *coldTopic) error {
 		return b.fillFlights(ctx, r, t)
 	})
 	if err != nil {
-		return report.Result{}, err
+		return side{}, nil, err
 	}
 	var read replay.Fetched
 	subject := b.coldSide(t, func(ctx context.Context, r *running) (_ report.Values, err error) {
@@ -69,8 +106,7 @@ func (b *bench) flightsRow(
 		}
 		return read.Bytes, values, err
 	}
-	base := b.plainSide(replay.Plain{InFlight: plainInFlight, Ranges: t.ranges(t.objects)})
-	return b.compare(ctx, comparison{subject: subject, base: base})
+	return subject, t, nil
 }
 
 // fillFlights writes one flight per record, in their order. They repeat after 5 MB, which is too far apart for packing
