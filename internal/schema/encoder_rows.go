@@ -148,21 +148,24 @@ func (f *fitting) fit(o *outline, value any) any {
 			return fitted
 		}
 	case json.Number:
-		if fitted, is := fitTime(o, string(value), f.Number); is {
+		if fitted, is := f.fitNumber(o, string(value)); is {
 			f.changed = true
 			return fitted
 		}
-		whole, fraction, hasPoint := strings.Cut(string(value), ".")
-		if f.Table && o.form == FormText {
-			f.changed = true
-			return string(value)
-		}
-		if f.Table && o.form == FormInteger && hasPoint && strings.Trim(fraction, "0") == "" { // as pandas writes them
-			f.changed = true
-			return json.Number(whole)
-		}
 	}
 	return value
+}
+
+func (f *fitting) fitNumber(o *outline, number string) (_ any, fitted bool) {
+	whole, fraction, hasPoint := strings.Cut(number, ".")
+	switch o.form {
+	case FormText:
+		return number, f.Table
+	case FormInteger:
+		return json.Number(whole), f.Table && hasPoint && strings.Trim(fraction, "0") == "" // as pandas writes them
+	default:
+		return fitTime(o, number, f.Number)
+	}
 }
 
 func fitTime(o *outline, text string, parse func(string) (time.Time, error)) (_ any, fitted bool) {

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/parquet-go/parquet-go"
+
+	"github.com/firnlog/firn/internal/defect"
 )
 
 func newRegistryUser(t *testing.T) *user { return newUser(t, "firn.registry.listener=127.0.0.1:0") }
@@ -138,4 +140,17 @@ func TestNumbersForTimesFollowTheTimeFormat(t *testing.T) {
 		u.firn("import "+topic+" "+topic+".csv --create --schema s"+c.flags, 0)
 		u.hasDecoded(topic, `NULL|{"day":19675,"at":1700000000000}`+"\n")
 	}
+}
+
+func TestABinaryColumnGivesAStringFieldItsText(t *testing.T) {
+	if defect.Expect(t, "a row does not show which of its strings are Base64", `aGk=`) {
+		return
+	}
+	u := newRegistryUser(t)
+	u.register("s", "a.avsc", avroRecord(`{"name":"Name","type":"string"}`))
+	if err := parquet.WriteFile("a.parquet", []struct{ Name []byte }{{[]byte("hi")}}); err != nil {
+		t.Fatal(err)
+	}
+	u.firn("import t a.parquet --create --schema s", 0)
+	u.hasDecoded("t", `NULL|{"Name":"hi"}`+"\n")
 }
