@@ -12,7 +12,7 @@ import (
 
 // release is the Go release whose runtime the patches were written for. Another one may have new sources of
 // nondeterminism even if every edit applies, so raise it only after seeds replay there.
-const release = "go1.26"
+const release = "go1.27"
 
 // ErrUnfit means that the overlay cannot be used with a toolchain.
 var ErrUnfit = errors.New("the runtime overlay does not fit this Go toolchain")

@@ -19,11 +19,11 @@ func TestAToolchainThatDoesNotFitIsRejected(t *testing.T) {
 		t.Fatal(err)
 	}
 	for want, toolchain := range map[string]Toolchain{
-		"written for go1.26, and this is go1.27.1": {Version: "go1.27.1", Root: root},
-		"and this is devel":                        {Version: "devel go1.26-1234567", Root: root},
-		"is in the module cache":                   {Version: "go1.26.1", Root: root, ModuleCache: filepath.Dir(root)},
-		"0 times instead of 1":                     {Version: "go1.26.1 X:nogreenteagc", Root: root, ModuleCache: root + "2"},
-		"no such file":                             {Version: "go1.26.1", Root: t.TempDir()},
+		"written for go1.27, and this is go1.28.1": {Version: "go1.28.1", Root: root},
+		"and this is devel":                        {Version: "devel go1.27-1234567", Root: root},
+		"is in the module cache":                   {Version: "go1.27.1", Root: root, ModuleCache: filepath.Dir(root)},
+		"0 times instead of 1":                     {Version: "go1.27.1 X:nogreenteagc", Root: root, ModuleCache: root + "2"},
+		"no such file":                             {Version: "go1.27.1", Root: t.TempDir()},
 	} {
 		directory := filepath.Join(t.TempDir(), "overlay")
 		if _, err := Write(toolchain, directory); !errors.Is(err, ErrUnfit) || !strings.Contains(err.Error(), want) {

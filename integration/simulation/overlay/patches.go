@@ -24,6 +24,13 @@ func simHash(typ *abi.MapType, key unsafe.Pointer, seed uintptr) uintptr {
 	return typ.Hasher(key, seed)
 }
 
+// simKey returns a fixed word with well-mixed bits.
+func simKey(i int) uint64 {
+	x := uint64(i+1) * 0x9e3779b97f4a7c15
+	x = (x ^ x>>30) * 0xbf58476d1ce4e5b9
+	return x ^ x>>27
+}
+
 //go:linkname simOrder runtime.simOrder
 func simOrder() uint64
 `
@@ -117,7 +124,7 @@ func schedulerEdits() []edit {
 			"if b := getg().bubble; b != nil && sim.on&simMutexes != 0 { return b.now }"),
 
 		// Packages that note when they were initialized see a time shortly before that of a bubble.
-		before(proc, "\tclose(main_init_done)", "sim.started = true"),
+		before(proc, "\tmainInitDone.Store(true)", "sim.started = true"),
 		after("runtime/time.go", "func time_runtimeNow() (sec int64, nsec int32, mono int64) {",
 			"if sim.on != 0 && !sim.started { return 946684800 - 1, 0, nanotime() }"),
 	}
@@ -126,6 +133,7 @@ func schedulerEdits() []edit {
 // randomEdits derive all randomness from the seed. What is left for runtime.rand are the seeds of hash tables.
 func randomEdits() []edit {
 	const random, linked = "runtime/rand.go", "//go:linkname runtime_rand runtime."
+	const hashKeys = "internal/runtime/maps/runtime_alg.go"
 	return []edit{
 		after(random, "func rand() uint64 {", "if sim.on&simRandom != 0 { return 0x2545f4914f6cdd1d }"),
 		replace(random, "uint64(uint32(rand())) * uint64(n)", "uint64(uint32(simUserRand())) * uint64(n)"),
@@ -139,9 +147,8 @@ func randomEdits() []edit {
 		replace("runtime/time.go", "t.rand = cheaprand()", "t.rand = simCheap()"),
 		{"internal/runtime/maps/table.go", "Offset = rand()", "Offset = simOrder()", 2},
 		// The keys of the hash functions are chosen before the environment is read.
-		replace("runtime/alg.go", "hashkey[i] = uintptr(bootstrapRand())",
-			"s := uint64(i); hashkey[i] = uintptr(simDraw(&s))"),
-		replace("runtime/alg.go", "\tkey[i] = bootstrapRand()", "s := uint64(i); key[i] = simDraw(&s)"),
+		replace(hashKeys, "hashkey[i] = uintptr(bootstrapRand())", "hashkey[i] = uintptr(simKey(i))"),
+		replace(hashKeys, "\tkey[i] = bootstrapRand()", "key[i] = simKey(i)"),
 	}
 }
 
@@ -150,10 +157,17 @@ func memoryEdits() []edit {
 	hashes := func(file string, count int) edit {
 		return edit{"internal/runtime/maps/" + file, "typ.Hasher(", "simHash(typ, ", count}
 	}
+	// The functions for keys of one word, which include pointers, hash them without the map's Hasher.
+	word := func(bits, key string, count int) edit {
+		text := "hash = memHash" + bits + "Fallback(" + key + ", m.seed)\n\t}"
+		return edit{"internal/runtime/maps/runtime_fast" + bits + ".go", text, text +
+			"\nif k := key; typ.Key.Pointers() { hash = simHash(typ, abi.NoEscape(unsafe.Pointer(&k)), m.seed) }", count}
+	}
 	return []edit{
-		hashes("map.go", 5), hashes("table.go", 4), hashes("runtime.go", 3),
-		hashes("runtime_fast32.go", 4), hashes("runtime_fast64.go", 4), hashes("runtime_faststr.go", 4),
-		after("hash/maphash/maphash_runtime.go", "\thasher := (*abi.MapType)(unsafe.Pointer(mTyp)).Hasher",
+		hashes("map.go", 5), hashes("table.go", 4), hashes("runtime.go", 2),
+		word("32", "key", 2), word("32", "uint32((uintptr)(key))", 1),
+		word("64", "key", 2), word("64", "uint64((uintptr)(key))", 1),
+		after("hash/maphash/maphash.go", "\thasher := (*abi.MapType)(unsafe.Pointer(mTyp)).Hasher",
 			"if hash := maps.SimPointerHash; hash != nil {\n"+
 				"hasher = func(key unsafe.Pointer, seed uintptr) uintptr { return hash(abi.TypeFor[T](), key, seed) }\n}"),
 		replace("runtime/mheap.go", "case _KindSpecialBubble:", "case _KindSpecialBubble, simSpecialKind:"),
