@@ -1,5 +1,5 @@
 # A static firn and nothing else: no shell, no package manager, no root. docker build -t firn .
-FROM docker.io/library/golang:1.26.8 AS build
+FROM docker.io/library/golang:1.27.5 AS build
 WORKDIR /src
 COPY go.mod go.sum ./
 RUN go mod download

@@ -14,7 +14,8 @@ CACHE := $(or $(FIRN_TOOLS),$(CURDIR)/.cache)
 CONSOLE := $(CURDIR)/.cache/console
 
 GO ?= go
-PYTHON ?= python3
+# Not 3.15, for which lz4 and PyIceberg have no builds yet.
+PYTHON ?= python$(shell cat .python-version)
 MVN ?= mvn
 NPM ?= npm
 

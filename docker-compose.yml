@@ -206,7 +206,7 @@ services:
         aliases: [store]
 
   versitygw:
-    image: ghcr.io/versity/versitygw:v1.8.0
+    image: ghcr.io/versity/versitygw:v1.12.0
     profiles: [versitygw, cluster-versitygw]
     restart: unless-stopped
     command: ["--port", ":9000", "--keep-alive", "--quiet", "--health", "/health", "posix", "/data"]
@@ -227,7 +227,7 @@ services:
         aliases: [store]
 
   seaweedfs:
-    image: docker.io/chrislusf/seaweedfs:3.97
+    image: docker.io/chrislusf/seaweedfs:4.18
     profiles: [seaweedfs, cluster-seaweedfs]
     restart: unless-stopped
     command:
@@ -252,7 +252,7 @@ services:
         aliases: [store]
 
   prometheus: &prometheus
-    image: docker.io/prom/prometheus:v3.5.0
+    image: docker.io/prom/prometheus:v3.17.0
     profiles: [monitoring]
     restart: unless-stopped
     command: ["--config.file=/etc/prometheus/prometheus.yml", "--storage.tsdb.path=/prometheus"]

@@ -158,11 +158,9 @@ $(CONSOLE)/.installed: integration/console/package.json integration/console/pack
 .PHONY: kafka-lib
 kafka-lib: $(CACHE)/kafka/.installed ## download Apache Kafka's jars
 
-$(CACHE)/kafka/.installed: integration/clients/pom.xml integration/clients/mirror/pom.xml
+$(CACHE)/kafka/.installed: integration/clients/pom.xml
 	rm -rf $(CACHE)/kafka
 	$(MVN) --batch-mode --quiet -f $< dependency:copy-dependencies -DincludeScope=runtime -DoutputDirectory=$(CACHE)/kafka
-	$(MVN) --batch-mode --quiet -f integration/clients/mirror/pom.xml dependency:copy-dependencies \
-	  -DincludeScope=runtime -DoutputDirectory=$(CACHE)/kafka/mirror
 	@touch $@
 
 .PHONY: java
@@ -170,7 +168,7 @@ java: $(CACHE)/java/.installed ## compile the test programs that use Java client
 
 $(CACHE)/java/.installed: $(CACHE)/kafka/.installed $(wildcard integration/clients/java/*.java)
 	rm -rf $(CACHE)/java
-	javac -cp '$(CACHE)/kafka/*' -d $(CACHE)/java integration/clients/java/*.java
+	javac --release 25 -cp '$(CACHE)/kafka/*' -d $(CACHE)/java integration/clients/java/*.java
 	@touch $@
 
 # That of Debian 12.

@@ -19,5 +19,5 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v5.5.0
         with:
-          go-version: "1.26.8" # as in the Dockerfile
+          go-version: "1.27.5" # as in the Dockerfile
       - run: go run golang.org/x/vuln/cmd/govulncheck@v1.11.0 ./...

@@ -32,10 +32,10 @@ func TestKafkaConnectOutlivesTheBroker(t *testing.T) {
 	c := connect{t: t, dir: t.TempDir(), rest: "http://" + process.FreeAddress(t)}
 	worker := c.start(node.Kafka)
 	c.create("from-file", map[string]string{
-		"connector.class": "FileConnectors$Source", "file": c.file("in"), "topic": "lines",
+		"connector.class": "FileStreamSource", "file": c.file("in"), "topic": "lines",
 	})
 	c.create("to-file", map[string]string{
-		"connector.class": "FileConnectors$Sink", "file": c.file("out"), "topics": "lines",
+		"connector.class": "FileStreamSink", "file": c.file("out"), "topics": "lines",
 	})
 	c.write("before")
 	c.expect("before")

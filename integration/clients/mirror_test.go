@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
@@ -82,16 +81,10 @@ func TestMirrorMakerMovesTopicsToFirn(t *testing.T) {
 	}
 }
 
-// mirrorMaker is the command line of MirrorMaker 2. It comes with clients of its own release.
+// mirrorMaker is the command line of MirrorMaker 2.
 func mirrorMaker(t *testing.T, config string) process.Command {
 	t.Helper()
-	command := java(t, "512m", "org.apache.kafka.connect.mirror.MirrorMaker", config)
-	jars := filepath.Join(process.Program(t, "FIRN_KAFKA_LIB", filepath.Join("..", "..", ".cache", "kafka")), "mirror")
-	if found, _ := filepath.Glob(filepath.Join(jars, "connect-mirror-*.jar")); len(found) == 0 {
-		process.Missing(t, jars+" (MirrorMaker's jars: make kafka-lib)", os.ErrNotExist)
-	}
-	command.Args[slices.Index(command.Args, "-cp")+1] = filepath.Join(jars, "*")
-	return command
+	return java(t, "512m", "org.apache.kafka.connect.mirror.MirrorMaker", config)
 }
 
 // mirrorConfig writes the file of the page, for two clusters, with intervals that suit a test. edits are pairs of

@@ -10,8 +10,8 @@
 
   <properties>
     <kafka.version>4.4.0</kafka.version>
-    <connect-file.version>4.3.0</connect-file.version>
-    <spring-kafka.version>4.1.2</spring-kafka.version>
+    <spring-kafka.version>4.2.1</spring-kafka.version>
+    <!-- that of Kafka's own jars -->
     <slf4j.version>1.7.36</slf4j.version>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
   </properties>
@@ -40,18 +40,16 @@
       <artifactId>kafka-streams</artifactId>
       <version>${kafka.version}</version>
     </dependency>
-    <!-- The connectors for files, of which java/FileConnectors.java tells more; the worker of Kafka Connect comes with the
-         tools. -->
+    <!-- The connectors for files, and MirrorMaker 2. The worker of Kafka Connect comes with the tools. -->
     <dependency>
       <groupId>org.apache.kafka</groupId>
       <artifactId>connect-file</artifactId>
-      <version>${connect-file.version}</version>
-      <exclusions>
-        <exclusion>
-          <groupId>*</groupId>
-          <artifactId>*</artifactId>
-        </exclusion>
-      </exclusions>
+      <version>${kafka.version}</version>
+    </dependency>
+    <dependency>
+      <groupId>org.apache.kafka</groupId>
+      <artifactId>connect-mirror</artifactId>
+      <version>${kafka.version}</version>
     </dependency>
     <!-- for an application of Spring's; the clients are those above -->
     <dependency>
@@ -72,7 +70,7 @@
       <plugin>
         <groupId>org.apache.maven.plugins</groupId>
         <artifactId>maven-dependency-plugin</artifactId>
-        <version>3.8.1</version>
+        <version>3.11.0</version>
       </plugin>
     </plugins>
   </build>

@@ -3,15 +3,19 @@ package promql
 import (
 	"encoding/json"
 	"fmt"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
 
+	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/rulefmt"
 	"github.com/prometheus/prometheus/promql/parser"
 )
+
+var promQL = parser.NewParser(parser.Options{})
 
 func read(t *testing.T, file ...string) []byte {
 	t.Helper()
@@ -24,7 +28,8 @@ func read(t *testing.T, file ...string) []byte {
 
 // TestPrometheusTakesTheAlerts: one rule that it cannot read, and Prometheus does not start.
 func TestPrometheusTakesTheAlerts(t *testing.T) {
-	groups, problems := rulefmt.Parse(read(t, "..", "..", "..", "packaging", "compose", "prometheus", "alerts.yml"), false)
+	groups, problems := rulefmt.Parse(read(t, "..", "..", "..", "packaging", "compose", "prometheus", "alerts.yml"),
+		false, model.UTF8Validation, promQL, slog.New(slog.DiscardHandler))
 	for _, problem := range problems {
 		t.Error(problem)
 	}
@@ -54,7 +59,7 @@ func TestPrometheusTakesTheQueriesOfTheDashboard(t *testing.T) {
 		match := ofLabels.FindStringSubmatch(variable.Query)
 		if match == nil {
 			t.Errorf("variable %s: %s does not list the values of a label", variable.Name, variable.Query)
-		} else if _, err := parser.ParseMetricSelector(match[1]); err != nil {
+		} else if _, err := promQL.ParseMetricSelector(match[1]); err != nil {
 			t.Errorf("variable %s: %s: %v", variable.Name, variable.Query, err)
 		}
 	}
@@ -63,7 +68,7 @@ func TestPrometheusTakesTheQueriesOfTheDashboard(t *testing.T) {
 		for _, target := range panel.Targets {
 			queries++
 			query := inGrafana.Replace(target.Expr)
-			if _, err := parser.ParseExpr(query); err != nil || strings.Contains(query, "$") {
+			if _, err := promQL.ParseExpr(query); err != nil || strings.Contains(query, "$") {
 				t.Errorf("%s: %s: %v", panel.Title, query, err)
 			}
 		}
@@ -73,7 +78,7 @@ func TestPrometheusTakesTheQueriesOfTheDashboard(t *testing.T) {
 	}
 }
 
-// TestTheParserIsThatOfTheImage: version 3.5.0 is 0.305.0 as a module.
+// TestTheParserIsThatOfTheImage: version 3.17.0 is 0.317.0 as a module.
 func TestTheParserIsThatOfTheImage(t *testing.T) {
 	image := regexp.MustCompile(`/prom/prometheus:v3\.(\d+)\.(\d+)\n`).
 		FindStringSubmatch(string(read(t, "..", "..", "..", "docker-compose.yml")))
