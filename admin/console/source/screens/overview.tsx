@@ -46,32 +46,32 @@ function Health({ health }: { health: view.Health }) {
 
 export function HealthFindings({ findings }: { findings: view.HealthFinding[] }) {
   return (
-        <ul>
-          {findings.map((finding) => (
-            <li>
-              <Badge tone={tones[finding.severity]}>{finding.severity}</Badge>
-              <div>
-                <p>
-                  <strong>
-                    <Prose text={finding.what} />
-                  </strong>
-                </p>
-                <p>
-                  <Prose text={finding.advice} />
-                </p>
-                <p class="links">
-                  {finding.topics.map((name) => (
-                    <TopicLink name={name} />
-                  ))}
-                  {finding.groups.map((name) => (
-                    <GroupLink name={name} />
-                  ))}
-                </p>
-              </div>
-            </li>
-          ))}
-        </ul>
-      );
+    <ul>
+      {findings.map((finding) => (
+        <li>
+          <Badge tone={tones[finding.severity]}>{finding.severity}</Badge>
+          <div>
+            <p>
+              <strong>
+                <Prose text={finding.what} />
+              </strong>
+            </p>
+            <p>
+              <Prose text={finding.advice} />
+            </p>
+            <p class="links">
+              {finding.topics.map((name) => (
+                <TopicLink name={name} />
+              ))}
+              {finding.groups.map((name) => (
+                <GroupLink name={name} />
+              ))}
+            </p>
+          </div>
+        </li>
+      ))}
+    </ul>
+  );
 }
 
 function Cluster({ overview }: { overview: view.Overview }) {
@@ -133,10 +133,7 @@ function Cluster({ overview }: { overview: view.Overview }) {
                 </>
               ),
             },
-            {
-              head: "State",
-              cell: (b) => <Badge tone={state(b)[0]}>{state(b)[1]}</Badge>,
-            },
+            { head: "State", cell: (b) => <Badge tone={state(b)[0]}>{state(b)[1]}</Badge> },
             { head: "Listeners", cell: (b) => b.listeners.map((listener) => <div>{listener}</div>) },
             brokers.some((b) => b.rack) && { head: "Rack", cell: (b) => b.rack },
             { head: "Leaders", kind: "number", cell: (b) => count(b.leaders) },
