@@ -70,7 +70,7 @@ import duckdb, glob, os, sys
 duckdb.sql("set autoinstall_known_extensions = false")
 for name in "httpfs", "avro", "iceberg":
     duckdb.load_extension(*glob.glob(f"{sys.prefix}/lib/**/{name}.duckdb_extension", recursive=True))
-print(len(flights), duckdb.sql(os.environ["SQL"]).fetchone()[0])`)
+print(len(flights), duckdb.sql(os.environ["SQL"]).fetchall()[0][0])`)
 	expect(t, `"$FIRN_ICEBERG/bin/python" -c "$PROGRAM"`, "777 777")
 }
 

@@ -28,7 +28,7 @@ def duckdb(example, login):
     import judges
     if secure:
         example = "set ca_cert_file = 'ca.pem';" + example.replace("authorization_type 'none'", login)
-    return judges.duckdb.sql(example).fetchone()[0]
+    return judges.duckdb.sql(example).fetchall()[0][0]
 
 
 def pyiceberg(example, login):
