@@ -37,11 +37,15 @@ func encodeAvro[T any](schemaText string, header map[string]string, records []T)
 			return nil, err
 		}
 	}
-	return containerOf(schema, schemaText, header, encoded)
+	return containerOf(schemaText, header, encoded)
 }
 
 // containerOf builds an Avro container file from records that are already encoded.
-func containerOf(schema *avro.Schema, schemaText string, header map[string]string, records [][]byte) ([]byte, error) {
+func containerOf(schemaText string, header map[string]string, records [][]byte) ([]byte, error) {
+	schema, err := avro.Parse(schemaText)
+	if err != nil {
+		return nil, err
+	}
 	metadata := map[string][]byte{}
 	for name, value := range header {
 		metadata[name] = []byte(value)

@@ -155,7 +155,7 @@ func (w *manifestWriter) encode(schema *Schema) ([]byte, error) {
 	if w.deletes {
 		header["content"] = "deletes"
 	}
-	return containerOf(w.schema, manifestSchema(w.spec), header, w.records)
+	return containerOf(manifestSchema(w.spec), header, w.records)
 }
 
 func encodeFile(f *DataFile) avroFile {
