@@ -1,6 +1,7 @@
 package records
 
 import (
+	"bytes"
 	"encoding/base64"
 	"encoding/json"
 	"errors"
@@ -38,10 +39,10 @@ func newJSONInput(in io.Reader) *jsonInput {
 }
 
 func (j *jsonInput) Next() (*kgo.Record, error) {
-	more := j.decoder.More() // also skips leading white space
+	more := j.decoder.More() // also reads past leading white space
 	if !j.begun && more {
 		j.begun = true
-		if first, err := j.decoder.Buffered().(io.ByteReader).ReadByte(); err == nil && first == '[' {
+		if start, _ := io.ReadAll(j.decoder.Buffered()); bytes.HasPrefix(bytes.TrimSpace(start), []byte("[")) {
 			if _, err := j.decoder.Token(); err != nil {
 				return nil, j.explain(err)
 			}
@@ -56,10 +57,11 @@ func (j *jsonInput) Next() (*kgo.Record, error) {
 	j.read++
 	var input inputJSON
 	err := j.decoder.Decode(&input)
+	// The decoder has no other sign for an input that ends between the items of an array.
+	if j.array && err != nil && (errors.Is(err, io.EOF) || err.Error() == "unexpected end of JSON input") {
+		return nil, errUnendedArray()
+	}
 	if errors.Is(err, io.EOF) {
-		if j.array {
-			return nil, errUnendedArray()
-		}
 		return nil, io.EOF
 	}
 	var record *kgo.Record
