@@ -41,7 +41,7 @@ func (e *Evaluator) apply(at place, f function, a, b ref.Val) ref.Val {
 			return e.mistyped(at, a, b)
 		}
 		e.spend(faultSteps, 0)
-		return e.fail(fmt.Errorf("%s fails: %w", at(), result))
+		return e.fail(fmt.Errorf("%s fails: %w", at(), error(result)))
 	default:
 		return result
 	}

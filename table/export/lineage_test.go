@@ -229,8 +229,8 @@ func TestALedgerKeepsItsVersionUntilItsLogDiverges(t *testing.T) {
 		must(t, err)
 		var fields map[string]json.RawMessage
 		must(t, json.Unmarshal(w.files("")[planKey(plan.Number)], &fields))
-		return strings.ReplaceAll(fmt.Sprintf("%s %s %s %s %s", fields["version"], fields["epochs"], fields["diverged"],
-			fields["generation"], plan.name(plan.Ranges()[0])), plan.TopicID, "ID")
+		return strings.ReplaceAll(fmt.Sprintf("%s %s %s %s %s", fields["version"], fields["epochs"],
+			string(fields["diverged"]), string(fields["generation"]), plan.name(plan.Ranges()[0])), plan.TopicID, "ID")
 	}
 	w.add(0, "a")
 	w.elect(3, 1)

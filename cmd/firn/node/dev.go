@@ -60,7 +60,7 @@ func DevCommand() *cobra.Command {
 		"`PORT` of the schema registry; a free one is used if it is 0 or busy")
 	cmd.Flags().StringArrayVar(&cluster.settings, "set", nil, "set one setting on all brokers, `KEY=VALUE` (repeatable)")
 	cmd.Flags().StringVar(&flags.seedDir, "seed", "", seedUsage)
-	cmd.Flags().TextVar(&flags.level, "log-level", flags.level, "minimum log level: debug, info, warn or error")
+	cmd.Flags().TextVar(&flags.level, "log-level", flags.level, "minimum log `LEVEL`: debug, info, warn or error")
 	cmd.Flags().StringVarP(&flags.format, "format", "f", cli.FormatText,
 		"output format: text or json (all brokers as one object); help lists the JSON fields")
 	formats := []string{cli.FormatText, cli.FormatJSON, cli.FormatHelp}

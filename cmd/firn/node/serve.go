@@ -52,7 +52,7 @@ func ServeCommand() *cobra.Command {
 		"for console development: serve its files from `DIR`, admin/console/assets of a checkout")
 	format := cmd.Flags().StringP("format", "f", cli.FormatText, "log format: text or json")
 	level := slog.LevelInfo
-	cmd.Flags().TextVar(&level, "log-level", level, "minimum log level: debug, info, warn or error")
+	cmd.Flags().TextVar(&level, "log-level", level, "minimum log `LEVEL`: debug, info, warn or error")
 	cli.CompleteFormat(cmd, cli.FormatText, cli.FormatJSON)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if err := flags.takeFile(cmd, args); err != nil {

@@ -57,7 +57,7 @@ func TestAWrongFileIsRefusedWithItsCause(t *testing.T) {
 		with(`{"topic":"a","replicas":[1]}`):                                    "entry 1",
 		with(`{"topic":"a","partition":0,"replicas":[]}`):                       "entry 1",
 		with(`{"topic":"a","partition":0,"replicas":[null]}`):                   "entry 1",
-		with(`{"topic":"a","partition":0,"replicas":["1"]}`):                    "partitions.replicas has a JSON string where an integer",
+		with(`{"topic":"a","partition":0,"replicas":["1"]}`):                    "partitions.0.replicas.0 has a JSON string where an integer",
 		with(`{"topic":"a","partition":0,"replicas":[1,1]}`):                    "a broker twice",
 		with(`{"topic":"a","partition":0,"replicas":[1,2],"log_dirs":["any"]}`): `1 "log_dirs" for 2`,
 	} {
