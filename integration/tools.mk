@@ -111,7 +111,7 @@ $(CACHE)/debezium/.installed: integration/tables/debezium/pom.xml
 	@touch $@
 
 $(CACHE)/containers/.installed:
-	micromamba create --quiet --yes --prefix $(@D) --override-channels --channel conda-forge docker-compose=2.40.1 seaweedfs=4.18
+	micromamba create --quiet --yes --prefix $(@D) --override-channels --channel conda-forge docker-compose=5.5.1 seaweedfs=4.18
 	@touch $@
 
 $(CACHE)/testcontainers/.installed: $(addprefix integration/tools/testcontainers/,requirements.txt pom.xml go.sum main.go)
