@@ -27,12 +27,17 @@ type committer struct {
 	alarm chan struct{} // signals that the earliest deadline has changed
 	idle  atomic.Int32  // number of workers waiting on work
 	steps chan struct{} // holds a token for each running step of writeBack
+	// roundDue signals that the journal has work; see rounds.go.
+	roundDue chan struct{}
 	// writeStep is vfs.WriteBack, which tests replace.
 	writeStep func(file vfs.File, position, length int64) error
 
 	mu    sync.Mutex   // guards the fields below and the queuePlace of all logs of the directory
 	ready []*residence // logs to flush now, in request order
 	due   deadlines
+	// round has the logs of the journal's next round, at whose end roundEnd is closed. That is nil without a journal.
+	round    []*residence
+	roundEnd chan struct{}
 }
 
 // queuePlace is a log's state in the committer's queues.
@@ -48,7 +53,7 @@ type queuePlace struct {
 func newCommitter() *committer {
 	return &committer{
 		work: make(chan struct{}, 1), alarm: make(chan struct{}, 1), steps: make(chan struct{}, writeBackSteps),
-		writeStep: vfs.WriteBack,
+		writeStep: vfs.WriteBack, roundDue: make(chan struct{}, 1),
 	}
 }
 
@@ -94,7 +99,8 @@ func (c *committer) request(r *residence) {
 	c.enqueue(r)
 }
 
-// enqueue adds a log to the ready queue or, if it is being flushed, requests another flush. c.mu must be held.
+// enqueue adds a log to the journal's next round or the ready queue. If the log is being flushed, it requests another
+// flush. c.mu must be held.
 func (c *committer) enqueue(r *residence) {
 	if r.queue.flushing {
 		r.queue.again = true
@@ -104,6 +110,11 @@ func (c *committer) enqueue(r *residence) {
 		return
 	}
 	r.queue.ready = true
+	if c.roundEnd != nil {
+		c.round = append(c.round, r)
+		retry.Wake(c.roundDue)
+		return
+	}
 	c.ready = append(c.ready, r)
 	retry.Wake(c.work)
 }
@@ -187,7 +198,7 @@ func (c *committer) flushReady(ctx context.Context, group *errgroup.Group) error
 			c.addWorker(ctx, group)
 		}
 		for r := c.take(); r != nil && ctx.Err() == nil; r = c.take() {
-			_ = r.log.Flush() // Flush handles its own failures, by scheduling a retry or taking the log offline
+			_ = r.log.flushSegments() // it handles its own failures, by scheduling a retry or taking the log offline
 			c.done(r)
 		}
 	}

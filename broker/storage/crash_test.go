@@ -181,9 +181,9 @@ func (w *workload) moveStart() {
 }
 
 // verify reopens a disk and compares the log with what was promised.
-func (p crashPoint) verify(t *testing.T, config Config) {
+func (p crashPoint) verify(t *testing.T, config Config, change ...func(*ManagerOptions)) {
 	t.Helper()
-	m, result := p.disk.start(t, config)
+	m, result := p.disk.start(t, config, change...)
 	defer func() {
 		if err := m.Close(); err != nil {
 			t.Errorf("%s: close: %v", p.name, err)

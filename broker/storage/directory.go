@@ -29,6 +29,7 @@ type directory struct {
 	env       *environment
 	lock      io.Closer
 	committer *committer
+	journal   *journal
 	arriving  chan struct{} // semaphore, held while a log is copied here from another directory
 	failure   atomic.Pointer[offlineError]
 	wasClean  bool  // the last shutdown was clean; set by Load
@@ -163,6 +164,7 @@ func openDirectory(env *environment, wanted Directory, owner Owner) (*directory,
 		path: wanted.Path, id: wanted.ID, env: env, lock: noLock{}, committer: newCommitter(),
 		space: spaceWatch{path: wanted.Path}, arriving: make(chan struct{}, 1),
 	}
+	dir.journal = newJournal(dir)
 	if err := vfs.MkdirAllDurable(env.fs, wanted.Path); err != nil {
 		_ = dir.fail(err) // reported by dir.err
 		return dir, nil

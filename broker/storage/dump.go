@@ -145,15 +145,31 @@ func (m DumpedMetadata) String() string { return "topic_id: " + m.TopicID }
 
 // Dump visits the contents of a log file, or of all log files in a partition directory: a DumpedFile for each file, and
 // then its items. Each item prints as one line and encodes as JSON. A broker may be writing the files meanwhile; if a
-// file ends with an incomplete item, Dump stops with a *CorruptError.
+// file ends with an incomplete item, Dump stops with a *CorruptError. The last item is a DumpedJournal if the journal
+// has records that a segment lacks.
 func Dump(fsys vfs.FS, name string, opts DumpOptions, visit func(item fmt.Stringer) error) error {
 	info, err := fsys.Stat(name)
 	if err != nil {
 		return err
 	}
-	if !info.IsDir() {
-		return dumpFile(fsys, name, opts, visit)
+	if info.IsDir() {
+		err = dumpDirectory(fsys, name, opts, visit)
+	} else {
+		err = dumpFile(fsys, name, opts, visit)
 	}
+	if err != nil && !isCorrupt(err) {
+		return err
+	}
+	lacking, _, journalErr := findNotReplayed(fsys, name, info.IsDir())
+	for _, item := range lacking {
+		if err := visit(item); err != nil {
+			return err
+		}
+	}
+	return errors.Join(err, journalErr)
+}
+
+func dumpDirectory(fsys vfs.FS, name string, opts DumpOptions, visit func(item fmt.Stringer) error) error {
 	names, err := fsys.List(name)
 	if err != nil {
 		return err

@@ -22,7 +22,9 @@ type environment struct {
 	now            func() time.Time // the wall clock
 	started        time.Time
 	trustWindow    time.Duration
-	countMarkers   bool // ManagerOptions.LookupsCountMarkers
+	countMarkers   bool         // ManagerOptions.LookupsCountMarkers
+	mayJournal     func() bool  // ManagerOptions.Journal
+	journaled      atomic.Int32 // the number of segments that are held open for a journal
 
 	damaged chan struct{} // signals that a segment was found corrupt or missing
 	// The times of the last warnings, in Unix nanoseconds; 0 means never.

@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -54,18 +55,30 @@ func (l *Log) scheduleFlush() {
 		delay = min(delay, soonFlushDelay)
 	}
 	l.flushScheduled = true
-	l.at.Load().schedule(time.Now().Add(delay))
+	deadline := time.Now().Add(delay)
+	if !l.generation.IsZero() && delay <= soonFlushDelay { // logs with the same deadline share a sync of the journal
+		deadline = l.env.started.Add(deadline.Sub(l.env.started).Truncate(delay / 4))
+	}
+	l.at.Load().schedule(deadline)
 }
 
 // Flush makes all records durable that were appended before the call. A failed sync takes the whole log directory
 // offline: the contents of the disk are then unknown, and a retry could falsely report success.
 func (l *Log) Flush() error {
+	if l.flushInRound() {
+		return nil
+	}
+	return l.flushSegments()
+}
+
+// flushSegments is like Flush, but does not use the journal.
+func (l *Log) flushSegments() error {
 	l.flushing <- struct{}{}
 	defer func() { <-l.flushing }()
 	return l.flush()
 }
 
-// flush implements Flush. The caller must hold Log.flushing.
+// flush implements flushSegments. The caller must hold Log.flushing.
 func (l *Log) flush() error {
 	work, err := l.planFlush()
 	if err != nil || !work.needed {
@@ -80,7 +93,8 @@ func (l *Log) flush() error {
 		return l.failSync(err)
 	}
 	l.env.metrics.flushSeconds.Observe(time.Since(start).Seconds())
-	return l.finishFlush(work)
+	l.publishFlush(work.endOffset, work.segments...)
+	return l.saveStates(work.states)
 }
 
 // failSync handles a failed sync. It takes the log directory offline, or only this log if its partition directory was
@@ -130,7 +144,7 @@ type flushWork struct {
 
 type flushSegment struct {
 	segment *segment
-	file    vfs.File // nil if the segment's batches are already flushed
+	file    vfs.File // nil if the segment's batches are already synced
 	size    int64
 	sealed  bool
 	indexes memoryIndexes // snapshot of the indexes to write, if any
@@ -150,6 +164,9 @@ func (l *Log) planFlush() (flushWork, error) {
 	if !work.needed {
 		return work, nil
 	}
+	if l.generation.IsZero() && !l.closing && l.dir().journal.started.Load() {
+		work.syncPartitionDir = true // to begin a generation
+	}
 	if l.epochsDue() {
 		work.epochFile, work.epochStale = appendEpochFile(nil, l.epochsToWrite()), l.epochsStale
 		l.epochsStale = epochsCurrent
@@ -157,7 +174,7 @@ func (l *Log) planFlush() (flushWork, error) {
 	for _, segment := range l.segments[l.unflushedFrom:] {
 		work.segments = append(work.segments, flushSegment{
 			segment: segment,
-			file:    segment.file,
+			file:    cmp.Or(segment.file, segment.journaled),
 			size:    segment.state.Size,
 			sealed:  segment.state.Sealed,
 			indexes: *segment.indexes,
@@ -186,7 +203,7 @@ func (x *memoryIndexes) unwritten() int {
 // run performs the flush without holding mu. It syncs each segment's batches before the files that refer to them.
 func (w *flushWork) run(l *Log) error {
 	for _, part := range w.segments {
-		if part.file != nil { // nil if the batches are already flushed
+		if part.file != nil {
 			if err := part.segment.writeAgain(part.file); err != nil {
 				return err
 			}
@@ -197,6 +214,7 @@ func (w *flushWork) run(l *Log) error {
 			if err := part.file.SyncData(); err != nil {
 				return err
 			}
+			part.segment.releaseJournaled()
 		}
 		if !part.writes {
 			continue
@@ -205,6 +223,20 @@ func (w *flushWork) run(l *Log) error {
 			return err
 		}
 		w.syncPartitionDir = w.syncPartitionDir || part.sealed
+	}
+	if err := w.syncEntries(l); err != nil {
+		return err
+	}
+	return w.saveGaps(l)
+}
+
+// syncEntries writes the epoch file and syncs the directories. Each sync of the partition directory starts a generation.
+func (w *flushWork) syncEntries(l *Log) (err error) {
+	generation := l.generation
+	if w.syncPartitionDir {
+		if generation, err = w.nextGeneration(l); err != nil {
+			return err
+		}
 	}
 	if w.epochFile != nil {
 		if err := vfs.WriteFileAtomic(l.env.fs, l.partitionDir().file(epochFileName), w.epochFile); err != nil {
@@ -216,12 +248,11 @@ func (w *flushWork) run(l *Log) error {
 			return err
 		}
 	}
+	l.setGeneration(generation)
 	if w.syncParent {
-		if err := l.env.fs.SyncDir(l.partitionDir().parent); err != nil {
-			return err
-		}
+		return l.env.fs.SyncDir(l.partitionDir().parent)
 	}
-	return w.saveGaps(l)
+	return nil
 }
 
 func (p *flushSegment) writeIndexes(fsys vfs.FS) error {
@@ -262,29 +293,32 @@ func writeTail(fsys vfs.FS, name string, data []byte, onDisk int, sync bool) err
 	return errors.Join(err, file.Close())
 }
 
-// finishFlush publishes the flushed offset, and releases the files and in-memory indexes of flushed sealed segments.
-func (l *Log) finishFlush(work flushWork) error {
+// publishFlush publishes the flushed offset, and releases the files and in-memory indexes of flushed sealed segments.
+func (l *Log) publishFlush(endOffset int64, parts ...flushSegment) {
 	l.mu.Lock()
-	for _, part := range work.segments {
+	for _, part := range parts {
 		l.noteFlushed(part)
 	}
-	flushed := min(work.endOffset, l.endOffset.Load())
+	flushed := min(endOffset, l.endOffset.Load())
 	l.flushedOffset.Store(max(flushed, l.flushedOffset.Load()))
 	l.unsaved.Store(true)
 	if !l.closed {
 		l.releaseActiveFile()
 	}
 	l.mu.Unlock()
-
-	if fn := l.onFlush.Load(); fn != nil {
-		(*fn)(flushed)
-	}
-	return l.saveStates(work.states)
+	l.reportFlushed(flushed)
 }
 
-// noteFlushed records how much of a segment's indexes is on disk. For a sealed segment, it also releases the file and
-// the in-memory indexes. l.mu must be held.
+func (l *Log) reportFlushed(flushedOffset int64) {
+	if fn := l.onFlush.Load(); fn != nil {
+		(*fn)(flushedOffset)
+	}
+}
+
+// noteFlushed records how much of a segment and its indexes is on disk. For a sealed segment, it also releases the file
+// and the in-memory indexes. l.mu must be held.
 func (l *Log) noteFlushed(part flushSegment) {
+	part.segment.flushedSize = part.size
 	if part.writes && part.segment.indexes != nil {
 		part.segment.indexes.offsetsOnDisk = len(part.indexes.offsets)
 		part.segment.indexes.timesOnDisk = len(part.indexes.times)

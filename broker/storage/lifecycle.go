@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 )
@@ -82,7 +83,8 @@ func (l *Log) close() error {
 	l.flushing <- struct{}{}
 	defer func() { <-l.flushing }()
 	defer l.awaitCheckpoint()
-	if err := l.Err(); err != nil {
+	// Even an offline log is synced, because it may be opened again as a parked one.
+	if err := cmp.Or(l.syncJournaled(), l.Err()); err != nil {
 		l.retire()
 		return err
 	}

@@ -24,10 +24,10 @@ type LoadResult struct {
 	Strays  []string     // the new paths of the partition directories that were renamed as strays
 	Offline []OfflineLog // logs that could not be opened
 	// Truncated is set if recovery removed more than an incomplete last batch from a log, which a killed process alone
-	// cannot explain. It stays set across restarts until SetBrokerEpoch is called.
+	// cannot explain, or found a journal corrupt or missing. It stays set across restarts until SetBrokerEpoch is called.
 	Truncated bool
-	// Torn is set if recovery removed an incomplete last batch from a log. It stays set across restarts until
-	// SetBrokerEpoch is called.
+	// Torn is set if recovery removed an incomplete last batch from a log, or an incomplete last frame from a journal. It
+	// stays set across restarts until SetBrokerEpoch is called.
 	Torn bool
 }
 
@@ -45,6 +45,9 @@ func (m *Manager) Load(ctx context.Context, known Known) (LoadResult, error) {
 		return result, err
 	}
 	if err := m.takeUpNotes(saved); err != nil {
+		return result, err
+	}
+	if err := m.replayJournals(); err != nil {
 		return result, err
 	}
 	loader := &loader{Manager: m, known: known, saved: saved}

@@ -95,6 +95,9 @@ type Log struct {
 	parentUnsynced       bool  // the partition directory's own entry may not be durable
 	pendingStates        []pendingState
 	unflushedSince       time.Time // when the first of unflushedBytes was appended
+	// generation identifies the log's journal entries, and is zero if it has none; see journalflush.go. It is changed
+	// while holding flushing too.
+	generation kafka.UUID
 }
 
 // noUnstable is the value of Log.stableBound when no transaction is unstable. It is larger than any offset.
@@ -166,8 +169,8 @@ func (l *Log) SetConfig(config Config) {
 	l.config = config.withDefaults()
 }
 
-// OnFlush sets the function that receives the flushed offset after each flush, replacing any previous one. It is called
-// while Log.flushing is held but mu is not.
+// OnFlush sets the function that receives the flushed offset after each flush, replacing any previous one. It may be
+// called while Log.flushing is held, but never while mu is. Calls may overlap.
 func (l *Log) OnFlush(fn func(flushedOffset int64)) { l.onFlush.Store(&fn) }
 
 // Err returns why the log is offline, with the code KAFKA_STORAGE_ERROR, or nil if it is online.

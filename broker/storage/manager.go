@@ -34,6 +34,9 @@ type ManagerOptions struct {
 	SyncStore    func() error
 	Policy       FlushPolicy // the initial policy of each log; see Log.SetPolicy
 	ReserveBytes int64       // firn.log.dirs.reserve.bytes; 0 = none
+	// Journal reports whether the log directories may have a journal, which lets logs share a sync. Once it has returned
+	// true, they keep it. Nil means never. Load replays an existing journal in any case.
+	Journal func() bool
 	// MetadataDir is the directory of the node's databases; ReserveBytes applies to it too. MetadataFull, which may be
 	// nil, reports whether the databases have run out of disk space.
 	MetadataDir        string
@@ -236,6 +239,9 @@ func newEnvironment(opts ManagerOptions) (*environment, error) {
 	if env.metadataFull = opts.MetadataFull; env.metadataFull == nil {
 		env.metadataFull = func() bool { return false }
 	}
+	if env.mayJournal = opts.Journal; env.mayJournal == nil {
+		env.mayJournal = func() bool { return false }
+	}
 	if env.remote == nil {
 		env.remote = func(kafka.TopicIDPartition) (RemoteRange, bool) { return RemoteRange{}, false }
 	}
@@ -319,6 +325,7 @@ func (m *Manager) Run(ctx context.Context) error {
 	group, ctx := errgroup.WithContext(ctx)
 	for _, dir := range m.dirs {
 		group.Go(func() error { return dir.committer.run(ctx) })
+		group.Go(func() error { return dir.journal.run(ctx) })
 	}
 	group.Go(func() error { return m.checkpointRegularly(ctx) })
 	group.Go(func() error { return m.removeDeletedDirs(ctx) })
@@ -441,6 +448,11 @@ func (m *Manager) Close() error {
 	m.mu.Unlock()
 
 	errs := m.closeLogs(damaged)
+	for _, dir := range m.dirs {
+		if err := dir.journal.close(); err != nil {
+			errs, damaged[dir.path] = append(errs, err), true
+		}
+	}
 	if err := m.env.syncStore(); err != nil {
 		return errors.Join(append(errs, err, m.unlock())...)
 	}

@@ -35,7 +35,7 @@ func newMetrics(registry prometheus.Registerer) (*metrics, error) {
 	m := &metrics{
 		flushSeconds: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name:    "firn_storage_flush_seconds",
-			Help:    "Duration of the flush of one log.",
+			Help:    "Duration of the flush of one log, or of a journal.",
 			Buckets: prometheus.ExponentialBuckets(0.0001, 2, 16), // 0.1 ms to 3 s
 		}),
 		rolls:              counter("firn_storage_segment_rolls_total", "Log segments created."),

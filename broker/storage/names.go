@@ -33,6 +33,8 @@ const (
 	truncatedMarkerName = ".firn_truncated"
 	tornMarkerName      = ".firn_torn"
 	firstEpochName      = ".firn_first_epoch"
+	journalPrefix       = ".firn_journal_"    // followed by 0 or 1
+	generationPrefix    = ".firn_generation_" // followed by the id in hexadecimal
 
 	offsetDigits   = 20
 	maxDirNameSize = 255 // the limit of most file systems
@@ -71,6 +73,14 @@ func parsePartitionDirName(name string) (kafka.TopicPartition, bool) {
 		return kafka.TopicPartition{}, false
 	}
 	return kafka.TopicPartition{Topic: name[:dash], Partition: int32(partition)}, true
+}
+
+// parseAnyDirName is like parsePartitionDirName, but also accepts a result of asideName.
+func parseAnyDirName(name string) (kafka.TopicPartition, bool) {
+	if tp, plain := parsePartitionDirName(name); plain {
+		return tp, true
+	}
+	return parsePartitionDirName(name[:max(strings.LastIndexByte(name, '.'), 0)])
 }
 
 // asideName returns the name for a partition directory that is not in service: topic-partition.uuid-suffix. As in

@@ -62,12 +62,9 @@ func (m *Manager) purgeDirectory(dir *directory, purge Purge) (first error) {
 
 func (m *Manager) purgePartitionDir(dir *directory, name string, purge Purge) error {
 	partitionDir := path.Join(dir.path, name)
-	tp, plain := parsePartitionDirName(name)
-	if !plain {
-		var named bool
-		if tp, named = parsePartitionDirName(name[:max(strings.LastIndexByte(name, '.'), 0)]); !named {
-			return nil
-		}
+	tp, named := parseAnyDirName(name)
+	if !named {
+		return nil
 	}
 	if l, err := m.Log(tp); err == nil && l.partitionDir().path() == partitionDir {
 		return m.checkPurged(partitionDir, min(purge.Below(Leftover{tp, l.id, false, partitionDir}), l.LocalLogStartOffset()))

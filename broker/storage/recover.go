@@ -119,6 +119,9 @@ func (r *recovery) listFiles() ([]segmentFile, error) {
 	if err != nil {
 		return nil, err
 	}
+	if r.displaced == inPlace { // otherwise the journal of an offline log directory may still have entries
+		l.generation = generationIn(names)
+	}
 	var files []segmentFile
 	for _, name := range names {
 		if strings.HasSuffix(name, vfs.TempSuffix) || strings.HasSuffix(name, deletedFileSuffix) ||

@@ -43,6 +43,7 @@ func (r *recovery) putInService() error {
 	l.findMissingEpochs()
 	if r.isDurable() {
 		r.publish(start, r.end)
+		l.active().flushedSize = l.active().state.Size
 		l.releaseActiveFile()
 		return nil
 	}

@@ -43,6 +43,10 @@ type segment struct {
 	// The bytes [doubtfulFrom, doubtfulTo) were found by recovery and may be only in the page cache: see writeAgain.
 	// Log.flushing guards these fields.
 	doubtfulFrom, doubtfulTo int64
+	// journaled is the log file, held open while only the journal makes some of its bytes durable. lap identifies the
+	// journal file with its latest entry. Log.flushing guards both.
+	journaled vfs.File
+	lap       kafka.UUID
 
 	// The fields below are guarded by Log.mu. The state of a sealed segment is immutable, so a goroutine that has
 	// seen it sealed may read it without the lock.
@@ -53,6 +57,8 @@ type segment struct {
 	headers  headerSums
 	entrySum int64         // bytes since the last index entry
 	recent   *recentPlaces // caches batch positions for reads with a Tally; allocated on first use
+	// flushedSize is the position below which the bytes are known to be durable, in this file or in the journal.
+	flushedSize int64
 	// guessed is set if state.MaxTimestampOffset is only the last offset of the batch with the largest timestamp.
 	guessed bool
 	// maxIsRecord is set if state.MaxTimestamp is known not to be a transaction marker's.

@@ -171,6 +171,9 @@ func (l *Log) cutTo(t *truncation, allowed func() error) error {
 		return err
 	}
 	defer l.endCut()
+	if err := l.endGeneration(); err != nil {
+		return err
+	}
 	if err := l.prepareFile(t); err != nil {
 		return storageError(fmt.Sprintf("truncate %s", l.topicPartition), err)
 	}

@@ -37,8 +37,8 @@ func (p VerifyProblem) String() string {
 const maxProblems = 1000
 
 // Verify checks a log file, a partition directory or a log directory: the checksum and records of every batch, the
-// order of offsets and leader epochs, that segments do not overlap, and the target of each index entry. Problems are
-// listed in the report. It returns an error only if it cannot read or recognize a file.
+// order of offsets and leader epochs, that segments do not overlap or lack records of the journal, and the target of
+// each index entry. Problems are listed in the report. It returns an error only if it cannot read or recognize a file.
 func Verify(fsys vfs.FS, name string) (VerifyReport, error) {
 	v := &verifier{fs: fsys}
 	info, err := fsys.Stat(name)
@@ -50,6 +50,16 @@ func Verify(fsys vfs.FS, name string) (VerifyReport, error) {
 		err = v.verifyFile(name)
 	} else {
 		err = v.verifyTree(name)
+	}
+	if err != nil {
+		return v.report, err
+	}
+	lacking, journal, err := findNotReplayed(fsys, name, info.IsDir())
+	for _, segment := range lacking {
+		v.problem(segment.File, segment.Position, notReplayed)
+	}
+	if damage := journal.damage; damage != nil {
+		v.problem(damage.File, damage.Position, "%v", damage.Err)
 	}
 	return v.report, err
 }

@@ -20,6 +20,8 @@ const (
 	StaleISR = false
 	// JoinWithoutFetch admits a follower to the ISR that has the committed records, but has stopped fetching.
 	JoinWithoutFetch = false
+	// JournalOutlivesTruncation makes recovery replay journal entries whose records a truncation has removed.
+	JournalOutlivesTruncation = false
 	// ShareEarlyResponse makes a leader confirm the acknowledgements of a share group before they are committed.
 	ShareEarlyResponse = false
 	// ShareNoFence makes a coordinator accept the share state of a leader that has been replaced.

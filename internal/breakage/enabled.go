@@ -20,6 +20,7 @@ var (
 	TwoMinimums                 = chosen == "two-minimums"
 	StaleISR                    = chosen == "stale-isr"
 	JoinWithoutFetch            = chosen == "join-without-fetch"
+	JournalOutlivesTruncation   = chosen == "journal-outlives-truncation"
 	ShareEarlyResponse          = chosen == "share-early-response"
 	ShareNoFence                = chosen == "share-no-fence"
 	ExpireEarly                 = chosen == "expire-early"

@@ -73,6 +73,9 @@ func (b *brokerRole) work(ctx context.Context, e *image.Erasure) error {
 	if err == nil {
 		err = b.awaitTemporary(step{e.ID, e.Stage})
 	}
+	if err == nil {
+		err = b.options.Logs.EmptyJournals()
+	}
 	if err != nil {
 		return err
 	}

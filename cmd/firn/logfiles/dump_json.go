@@ -50,6 +50,8 @@ func dumpedLine(item fmt.Stringer) dumpedItem {
 		return dumpedItem{"time", item}
 	case storage.AbortedTransaction:
 		return dumpedItem{"transaction", item}
+	case storage.DumpedJournal:
+		return dumpedItem{"journal", item}
 	case storage.DumpedMetadata:
 		return dumpedItem{"metadata", item}
 	case storage.SnapshotEntry:
@@ -105,7 +107,7 @@ func writeDumpSchema(w io.Writer) error {
 		storage.DumpedTime{}, storage.SnapshotEntry{}, storage.DumpedEpoch{}, storage.AbortedTransaction{},
 		storage.DumpedMetadata{}, dumpedSealed{}, dumpedSegment{}, dumpedReference{}, dumpedCheckpoint{}, dumpedShardName{},
 		dumpedShard{}, dumpedTopic{}, dumpedPartition{}, dumpedGroup{}, dumpedCommit{}, dumpedRestorePoint{},
-		dumpedBackupEntry{}, dumpedBackupObject{}, dumpedBackupPart{},
+		dumpedBackupEntry{}, dumpedBackupObject{}, dumpedBackupPart{}, storage.DumpedJournal{},
 	} {
 		line := dumpedLine(item)
 		schema := cli.SchemaOf(reflect.TypeOf(line.Item), "  ")

@@ -34,6 +34,7 @@ func breakages() map[string]breakage {
 		"two-minimums":                 {"committed-everywhere", "but relies on", "", ""},
 		"stale-isr":                    {"committed-everywhere", "but relies on", "replica-pair", ""},
 		"join-without-fetch":           {"joins-by-fetching", "without a fetch", "writers,acks-1,cut-line", ""},
+		"journal-outlives-truncation":  {"", "", "all-crash", ""},
 		"leak-memory":                  {"bounded-resources", "the heap has", "", ""},
 		"share-early-response":         {"", "is delivered again", "share-group", ""},
 		"share-no-fence":               {"", "is delivered again", "unaware-leader", ""},
