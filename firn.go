@@ -148,7 +148,7 @@ type (
 
 // The flush policies of firn.log.flush.policy.
 const (
-	// Like FlushGroup while the ISR is on one broker or rack; otherwise like FlushOS, with an fsync within a second.
+	// Like FlushGroup, unless the ISR spans racks; then like FlushOS, with an fsync within a second.
 	FlushAuto  = config.FlushAuto
 	FlushOS    = config.FlushOS    // acknowledge after the write to the page cache
 	FlushGroup = config.FlushGroup // acknowledge after an fsync, which concurrent appends share

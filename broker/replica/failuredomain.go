@@ -1,26 +1,12 @@
 package replica
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/image"
 )
-
-// inOneFailureDomain reports whether replicas share one failure domain: a single broker, or a single rack.
-func inOneFailureDomain(img *image.Image, replicas []kafka.BrokerID) bool {
-	places := map[string]bool{}
-	for _, id := range replicas {
-		place := fmt.Sprint("broker ", id)
-		if broker, known := img.Broker(id); known && broker.Rack != nil {
-			place = "rack " + *broker.Rack
-		}
-		places[place] = true
-	}
-	return len(places) <= 1
-}
 
 // setFlushPolicy makes commits wait for a flush while the ISR is within one failure domain; see waitsForDisk. It does
 // nothing unless Options.FlushByFailureDomain is set.
@@ -47,16 +33,16 @@ func (p *Partition) setFlushPolicy(spec *image.Partition) {
 // that its completion or cancellation would remove, because they delete their logs at once.
 func waitsForDisk(img *image.Image, spec *image.Partition, own kafka.BrokerID) bool {
 	if !spec.Moving() {
-		return spec.Leader == own && inOneFailureDomain(img, spec.ISR)
+		return spec.Leader == own && img.InOneFailureDomain(spec.ISR)
 	}
 	for _, gone := range [][]kafka.BrokerID{spec.Adding, spec.Removing} {
 		goes := func(id kafka.BrokerID) bool { return slices.Contains(gone, id) }
 		if !goes(own) && (spec.Leader == own || goes(spec.Leader)) &&
-			inOneFailureDomain(img, append(slices.DeleteFunc(slices.Clone(spec.ISR), goes), own)) {
+			img.InOneFailureDomain(append(slices.DeleteFunc(slices.Clone(spec.ISR), goes), own)) {
 			return true
 		}
 	}
-	return spec.Leader == own && inOneFailureDomain(img, spec.ISR)
+	return spec.Leader == own && img.InOneFailureDomain(spec.ISR)
 }
 
 // flushNarrowed flushes the partitions whose ISR has shrunk to one failure domain. The metadata change counts as
@@ -92,7 +78,7 @@ func (m *Manager) narrow(all []pendingISRChange) (narrowing []*Partition) {
 		}
 		p, epoch := all[i].partition, all[i].isrChange.PartitionEpoch
 		spec, found := img.PartitionByID(p.id)
-		if found && spec.PartitionEpoch == epoch && len(isr) > 0 && inOneFailureDomain(img, isr) {
+		if found && spec.PartitionEpoch == epoch && len(isr) > 0 && img.InOneFailureDomain(isr) {
 			p.narrowsBy = epoch + 1
 			p.log.SetPolicy(storage.FlushGroup) // also starts a flush, so that all these logs flush concurrently
 			narrowing = append(narrowing, p)

@@ -271,6 +271,9 @@ func (m *Manager) Apply(next *image.Image, delta image.Delta) {
 	}
 	m.applyChanges(next, delta.PartitionsChanged)
 	m.applyChanges(next, delta.TierChanged)
+	if delta.FeaturesChanged { // the level decides whether brokers without a rack are one failure domain
+		m.applyTopics(next, next.Topics())
+	}
 	if len(delta.BrokersChanged) > 0 {
 		m.learnBrokers(next)
 	}

@@ -18,7 +18,11 @@ import (
 	"github.com/firnlog/firn/internal/vfs"
 )
 
-const flushByGroup = "firn.log.flush.policy=group"
+const (
+	flushByGroup = "firn.log.flush.policy=group"
+	// withoutJournal is for tests that corrupt recent records, which a journal would repair.
+	withoutJournal = "firn.initial.version=11"
+)
 
 // All three replicas have flushed every record, and two of them are unharmed.
 //
@@ -33,7 +37,7 @@ func TestCorruptReplicaDoesNotLeadAfterTruncation(t *testing.T) {
 		"a kill and a corrupt length":       {machine.LoseNothing, testbed.InFirstLength},
 	} {
 		t.Run(name, func(t *testing.T) {
-			testbed.InCluster(t, 1, 1, []string{flushByGroup}, func(c *testbed.Cluster) {
+			testbed.InCluster(t, 1, 1, []string{flushByGroup, withoutJournal}, func(c *testbed.Cluster) {
 				c.Begin(1, 2, 3)
 				c.CreateOn([]int{1, 2, 3}, "t", map[string]string{"min.insync.replicas": "2", "remote.storage.enable": "false"})
 				sent := c.ProduceBatches("t", 0, 0, 100)
@@ -51,7 +55,7 @@ func TestCorruptReplicaDoesNotLeadAfterTruncation(t *testing.T) {
 
 // A power loss usually tears a write on every busy broker, which must not make all of them indispensable.
 func TestCorruptReplicaPairResumesWithLongerFlushedLog(t *testing.T) {
-	testbed.InCluster(t, 1, 3, []string{flushByGroup}, func(c *testbed.Cluster) {
+	testbed.InCluster(t, 1, 3, []string{flushByGroup, withoutJournal}, func(c *testbed.Cluster) {
 		c.Begin(1, 2, 3)
 		c.CreateOn([]int{1, 2, 3}, "t", map[string]string{"min.insync.replicas": "2", "remote.storage.enable": "false"})
 		c.CreateOn([]int{1}, "single", nil)
@@ -214,7 +218,7 @@ func TestCorruptReplicaIsDeletedIfLeaderHasAllRecords(t *testing.T) {
 
 // Unclean election and corrupt replica: it is not elected.
 func TestCorruptReplicaIsAvoidedByUncleanElectionAfterPowerLoss(t *testing.T) {
-	testbed.InCluster(t, 1, 3, nil, func(c *testbed.Cluster) {
+	testbed.InCluster(t, 1, 3, []string{withoutJournal}, func(c *testbed.Cluster) {
 		c.Begin(1, 2, 3)
 		c.CreateOn([]int{1, 2, 3}, "t", map[string]string{"remote.storage.enable": "false"})
 		sent := c.ProduceBatches("t", 0, 0, 100)
@@ -231,8 +235,10 @@ func TestCorruptReplicaIsAvoidedByUncleanElectionAfterPowerLoss(t *testing.T) {
 
 // loseOneRack cuts the power of all replicas. Only the leader 1 and broker 2 have every record on disk, and the high
 // watermark that broker 2 has saved is older than the last one.
-func loseOneRack(t *testing.T, outage time.Duration, body func(c *testbed.Cluster, sent []*kgo.Record)) {
-	testbed.BesideController(t, []string{"broker.rack=one"}, func(c *testbed.Cluster) {
+func loseOneRack(t *testing.T, outage time.Duration, body func(c *testbed.Cluster, sent []*kgo.Record),
+	settings ...string,
+) {
+	testbed.BesideController(t, append(settings, "broker.rack=one"), func(c *testbed.Cluster) {
 		c.CreateOn([]int{1, 2, 3}, "t", map[string]string{"min.insync.replicas": "2", "remote.storage.enable": "false"})
 		sent := c.ProduceBatches("t", 0, 0, 20)
 		c.Sleep(time.Minute)
@@ -257,10 +263,25 @@ func TestCorruptReplicaInOneRackDoesNotSilentlyTruncateFollowers(t *testing.T) {
 					c.AwaitISR("t", 1, 2, 3)
 					testbed.ExpectEqual(t, "the end offset", c.EndOf("t", 0), int64(len(sent)))
 					testbed.ExpectEqual(t, "a loss is reported", strings.Contains(c.Findings(4), "records_lost"), false)
-				})
+				}, withoutJournal)
 			})
 		}
 	}
+}
+
+// The leader's segment ends cleanly, so only the missing journal shows that it may lack records.
+func TestCorruptReplicaWithoutItsJournalIsComparedBeforeItLeads(t *testing.T) {
+	loseOneRack(t, time.Minute, func(c *testbed.Cluster, sent []*kgo.Record) {
+		for _, name := range []string{"/.firn_journal_0", "/.firn_journal_1"} {
+			c.Must(c.Members[1].Disks.Files.Remove(testbed.FirstDirectory + name))
+		}
+		c.Begin(1)
+		c.Sleep(time.Minute)
+		testbed.ExpectEqual(t, "leader", c.Partition("t").Leader, -1)
+		c.Begin(2, 3)
+		c.AwaitISR("t", 1, 2, 3)
+		testbed.ExpectSame(t, c.Read("t", 0, 0), sent)
+	})
 }
 
 func TestIntactLeaderInOneRackResumesWithoutTheFollowersThatAreDown(t *testing.T) {
@@ -293,6 +314,7 @@ func loseVolume(c *testbed.Cluster, id int) {
 // Replication and remounted volume: one short log never makes other replicas truncate.
 func TestRemountPreventsLeadingWithShorterLog(t *testing.T) {
 	testbed.InCluster(t, 1, 1, nil, func(c *testbed.Cluster) {
+		c.SeparateRacks(1, 2, 3)
 		c.Begin(1, 2, 3)
 		c.CreateOn([]int{1, 2, 3}, "t", map[string]string{"min.insync.replicas": "2", "remote.storage.enable": "false"})
 		sent := c.ProduceBatches("t", 0, 0, 100)
@@ -330,7 +352,7 @@ func TestRemountEndsEligibility(t *testing.T) {
 
 // The start finds the damage, cuts the log there and says so.
 func TestCorruptReplicaTruncatedAfterKillDoesNotLead(t *testing.T) {
-	testbed.InCluster(t, 1, 1, nil, func(c *testbed.Cluster) {
+	testbed.InCluster(t, 1, 1, []string{withoutJournal}, func(c *testbed.Cluster) {
 		c.Begin(1, 2, 3)
 		c.CreateOn([]int{1, 2, 3}, "t", map[string]string{"min.insync.replicas": "2", "remote.storage.enable": "false"})
 		sent := c.ProduceBatches("t", 0, 0, 100)
@@ -353,7 +375,7 @@ func TestCorruptReplicaTruncatedAfterKillDoesNotLead(t *testing.T) {
 
 // A leader that flushes every write has no proof either once the start finds a corrupt batch among them.
 func TestCorruptReplicaDoesNotLeadWithCorruptFlushedTail(t *testing.T) {
-	testbed.InCluster(t, 1, 1, []string{"firn.log.flush.policy=group"}, func(c *testbed.Cluster) {
+	testbed.InCluster(t, 1, 1, []string{flushByGroup, withoutJournal}, func(c *testbed.Cluster) {
 		c.Begin(1, 2, 3)
 		c.CreateOn([]int{1, 2, 3}, "t", map[string]string{"min.insync.replicas": "2", "remote.storage.enable": "false"})
 		sent := c.ProduceBatches("t", 0, 0, 100)

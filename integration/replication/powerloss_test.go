@@ -73,9 +73,7 @@ func TestPowerLossOfAllNodesElectsLongestLog(t *testing.T) {
 		lucky, last := 1+seed%3, 1+seed/3
 		t.Run(fmt.Sprintf("%d has most, %d comes last", lucky, last), func(t *testing.T) {
 			testbed.InCluster(t, uint64(seed), 3, nil, func(c *testbed.Cluster) {
-				for id := 1; id <= 3; id++ {
-					c.Member(id).Settings = []string{fmt.Sprint("broker.rack=", id)}
-				}
+				c.SeparateRacks(1, 2, 3)
 				c.Begin(1, 2, 3)
 				c.CreateReplicated("t", 1)
 				sent := c.ProduceBatches("t", 0, 0, 100)
@@ -101,7 +99,7 @@ func TestPowerLossOfAllNodesElectsLongestLog(t *testing.T) {
 
 // The removed replica may have had the last records alone, so only the operator can decide to go on without it.
 func TestPowerLossOfAllNodesWaitsForRemovedDirectory(t *testing.T) {
-	testbed.InReplicated(t, 1, func(c *testbed.Cluster) {
+	inThreeRacks(t, func(c *testbed.Cluster) {
 		c.CreateReplicated("t", 1)
 		sent := c.ProduceBatches("t", 0, 0, 100)
 		c.Sleep(5 * time.Second)
@@ -120,9 +118,44 @@ func TestPowerLossOfAllNodesWaitsForRemovedDirectory(t *testing.T) {
 	})
 }
 
+// inThreeRacks plays a scenario on three nodes that do not wait for their disks.
+func inThreeRacks(t *testing.T, body func(c *testbed.Cluster)) {
+	t.Helper()
+	testbed.InCluster(t, 1, 3, nil, func(c *testbed.Cluster) {
+		c.SeparateRacks(1, 2, 3)
+		c.Begin(1, 2, 3)
+		body(c)
+	})
+}
+
+// The records are only in the leader's journal. A cluster gets this guarantee as soon as its level is raised.
+func TestPowerLossOfAllNodesLosesNothingByDefault(t *testing.T) {
+	for _, level := range []int{11, 12} {
+		testbed.InCluster(t, 1, 3, []string{fmt.Sprint("firn.initial.version=", level)}, func(c *testbed.Cluster) {
+			c.Begin(1, 2, 3)
+			c.CreateReplicated("t", 1)
+			sent := c.ProduceBatches("t", 0, 0, 100)
+			if level == 11 {
+				c.RaiseLevel(testbed.NewestLevel)
+				c.Sleep(2 * time.Second)
+			}
+			sent = append(sent, c.ProduceBatches("t", 0, 100, 100)...)
+			leader := int(c.Partition("t").Leader)
+			whole := len(c.LogOf(leader, "t", 0))
+			c.Crash(machine.LoseAllUnsynced, 1, 2, 3)
+			if len(c.LogOf(leader, "t", 0)) == whole {
+				t.Errorf("from level %d: the leader has synced its segment", level)
+			}
+			c.Begin(1, 2, 3)
+			c.AwaitInSync("t")
+			testbed.ExpectSame(t, c.Read("t", 0, 0), sent)
+		})
+	}
+}
+
 // Where all lose power and everything that they can, what was acknowledged more than a second before is still there.
-func TestPowerLossOfAllNodesLosesAtMostOneSecond(t *testing.T) {
-	testbed.InReplicated(t, 1, func(c *testbed.Cluster) {
+func TestPowerLossOfSeveralRacksLosesAtMostOneSecond(t *testing.T) {
+	inThreeRacks(t, func(c *testbed.Cluster) {
 		c.CreateReplicated("t", 1)
 		const perSecond = 10
 		client, sent := c.Client(), testbed.Numbered("t", 0, 0, 47, 100)
@@ -155,7 +188,7 @@ func TestPowerLossOfAllNodesLetsTransactionsEnd(t *testing.T) {
 		{"the coordinator forgets", "t", func(*testbed.Cluster, *kgo.Client) {}, []string{"behind"}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			testbed.InReplicated(t, 1, func(c *testbed.Cluster) {
+			inThreeRacks(t, func(c *testbed.Cluster) {
 				c.CreateReplicated("t", 1)
 				producer := c.Client(kgo.TransactionalID("id"), kgo.TransactionTimeout(15*time.Minute))
 				testbed.Must(t, producer.BeginTransaction())

@@ -19,7 +19,7 @@ import (
 )
 
 func TestReadinessOfLeaderWhenAllBrokersAreSlow(t *testing.T) {
-	testbed.WithHangingDisks(t, func(c *testbed.Cluster) {
+	testbed.WithHangingDisksInRacks(t, func(c *testbed.Cluster) {
 		ledOn(c, 1)
 		load := c.NewLoad()
 		for id := 1; id <= 3; id++ {

@@ -161,7 +161,7 @@ func TestUnhealthyIdleControllerIsReplaced(t *testing.T) {
 }
 
 func TestUnhealthyLeaderStaysIfAllReplicasAreUnhealthy(t *testing.T) {
-	testbed.WithHangingDisks(t, func(c *testbed.Cluster) {
+	testbed.WithHangingDisksInRacks(t, func(c *testbed.Cluster) {
 		ledOn(c, 1)
 		load := c.NewLoad()
 		for id := 1; id <= 3; id++ {

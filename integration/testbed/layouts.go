@@ -79,7 +79,26 @@ func WithFastTier(t *testing.T, topic map[string]string, body func(c *Cluster)) 
 // WithHangingDisks runs a scenario with three nodes whose disks can hang.
 func WithHangingDisks(t *testing.T, body func(c *Cluster)) {
 	t.Helper()
+	withHangingDisks(t, nil, body)
+}
+
+// WithHangingDisksInRacks is like WithHangingDisks, but the nodes are in different racks, so acks=all needs no disk.
+func WithHangingDisksInRacks(t *testing.T, body func(c *Cluster)) {
+	t.Helper()
+	withHangingDisks(t, []int{1, 2, 3}, body)
+}
+
+// SeparateRacks gives each of the nodes its own rack, from its next start on.
+func (c *Cluster) SeparateRacks(ids ...int) {
+	for _, id := range ids {
+		c.Member(id).Settings = append(c.Member(id).Settings, "broker.rack="+HostName(id))
+	}
+}
+
+func withHangingDisks(t *testing.T, inRacks []int, body func(c *Cluster)) {
+	t.Helper()
 	InCluster(t, 1, 3, nil, func(c *Cluster) {
+		c.SeparateRacks(inRacks...)
 		c.LogSyncs = time.Millisecond
 		for id := 1; id <= 3; id++ {
 			c.Member(id).Hung = &HungDisks{}

@@ -27,4 +27,6 @@ const (
 	FieldIndexes = 12
 	// An erasure and its key list name the fields and headers whose values it removes.
 	ErasureTerms = 12
+	// Log directories have a journal, and brokers without a rack are one failure domain.
+	Journal = 12
 )

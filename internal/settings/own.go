@@ -23,7 +23,7 @@ func ownRows() []row {
 				"store. True if firn.object.store is set. Never applies to internal topics."},
 		{"firn.log.flush.policy", String, "auto", ReadOnly, oneOf("auto", "os", "group"), Acts,
 			"When an acks=all append is durable: group waits for a shared flush, os leaves flushing to the operating system, " +
-				"and auto is group while the ISR is on one broker or rack."},
+				"and auto is group unless the ISR spans racks."},
 		{"firn.metrics.partitions.max", Int, "1000", ReadOnly, atLeast(0), Acts,
 			"Number of partitions above which /metrics omits the per-partition series."},
 		{"firn.log.scrub.interval.ms", Long, "604800000", ReadOnly, atLeast(0), Acts,

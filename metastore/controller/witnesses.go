@@ -139,15 +139,12 @@ func (s *situation) witnesses(p *image.Partition) []kafka.BrokerID {
 	return union(p.ISR, p.Eligible)
 }
 
-// waitsForDisk reports whether a partition's leader flushes before it acknowledges because the whole ISR is on one
-// broker or in one rack, and may lose power together. It is false if the leader's policy is command.FlushNever.
+// waitsForDisk reports whether a partition's leader flushes before it acknowledges because the whole ISR is in one
+// failure domain. It is false if the leader's policy is command.FlushNever.
 func (s *situation) waitsForDisk(p *image.Partition) bool {
 	leader, known := s.Broker(p.Leader)
 	if !known || command.Flush(leader.Flush) == command.FlushNever {
 		return false
 	}
-	return !slices.ContainsFunc(p.ISR, func(id kafka.BrokerID) bool {
-		other, known := s.Broker(id)
-		return id != leader.ID && (!known || leader.Rack == nil || other.Rack == nil || *other.Rack != *leader.Rack)
-	})
+	return s.InOneFailureDomain(append([]kafka.BrokerID{leader.ID}, p.ISR...))
 }
