@@ -97,10 +97,16 @@ $(CACHE)/iceberg-servlet/.installed: integration/tables/iceberg/servlet/pom.xml
 	@touch $@
 
 .PHONY: iceberg-spark
-iceberg-spark: $(CACHE)/iceberg-spark/.installed ## install PySpark with Iceberg's runtime
+iceberg-spark: $(CACHE)/iceberg-spark/.java ## install PySpark with Iceberg's runtime and Java 21; needs micromamba
 
 $(CACHE)/iceberg-spark/.installed: integration/tables/iceberg/spark/requirements.txt integration/tables/iceberg/spark/pom.xml
 	$(PIP_AND_MAVEN_INSTALL)
+
+# Spark 4.1 does not run on Java 25.
+$(CACHE)/iceberg-spark/.java: $(CACHE)/iceberg-spark/.installed
+	micromamba create --quiet --yes --prefix $(@D)/java --override-channels --channel conda-forge openjdk=21
+	cd $(@D)/lib/*/site-packages/pyspark && mkdir -p conf && echo 'JAVA_HOME=$(@D)/java/lib/jvm' >conf/spark-env.sh
+	@touch $@
 
 .PHONY: debezium
 debezium: $(CACHE)/debezium/.installed ## install Debezium's connector for PostgreSQL
