@@ -127,11 +127,12 @@ func (r *Repacker) read(ctx context.Context, tp kafka.TopicIDPartition,
 	if err != nil || entry.DataBytes == 0 {
 		return s, err
 	}
-	tail, err := tree.ReadTail(ctx, r.options.Bucket, entry)
+	key := tree.Key(entry).String()
+	tail, err := segment.ReadTail(ctx, r.options.Bucket, key, entry.ObjectBytes, entry.TailBytes)
 	if err == nil {
 		position := min(int64(at*float64(tail.DataBytes)), tail.DataBytes-1) / tail.ChunkBytes * tail.ChunkBytes
 		s = sampled{entry, make([]byte, min(tail.ChunkBytes, tail.DataBytes-position)), tail.StoredSizeAt(position)}
-		err = r.codec.Read(ctx, r.options.Bucket, tree.Key(entry).String(), tail, position, s.chunk)
+		err = r.codec.Read(ctx, r.options.Bucket, key, tail, position, s.chunk)
 	}
 	if errors.Is(err, objectstore.ErrNotFound) || errors.Is(err, objectstore.ErrArchived) || segment.IsCorrupt(err) {
 		return sampled{}, nil
