@@ -177,11 +177,15 @@ func (l *Log) syncJournaled() error {
 
 // endGeneration makes the log's journal entries obsolete before a truncation. It needs Log.flushing.
 func (l *Log) endGeneration() error {
-	if l.generation.IsZero() || breakage.JournalOutlivesTruncation {
+	if l.generation.IsZero() {
 		return nil
 	}
 	if err := l.syncJournaled(); err != nil {
 		return err
+	}
+	if breakage.JournalOutlivesTruncation {
+		l.setGeneration(kafka.UUID{})
+		return nil
 	}
 	l.mu.Lock()
 	l.partitionDirUnsynced = true // if this fails, the generation's file may be gone
@@ -206,8 +210,10 @@ func (w *flushWork) nextGeneration(l *Log) (kafka.UUID, error) {
 	if l.generation.IsZero() && !started {
 		return kafka.UUID{}, nil
 	}
-	if breakage.JournalOutlivesTruncation && !l.generation.IsZero() && len(w.states) == 0 && l.truncating {
-		return l.generation, nil
+	if breakage.JournalOutlivesTruncation && l.generation.IsZero() && len(w.states) == 0 {
+		if names, _ := l.env.fs.List(l.partitionDir().path()); !generationIn(names).IsZero() {
+			return kafka.UUID{}, nil
+		}
 	}
 	if err := l.removeGenerations(); err != nil || !started {
 		return kafka.UUID{}, err

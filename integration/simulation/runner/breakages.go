@@ -34,7 +34,6 @@ func breakages() map[string]breakage {
 		"two-minimums":                 {"committed-everywhere", "but relies on", "", ""},
 		"stale-isr":                    {"committed-everywhere", "but relies on", "replica-pair", ""},
 		"join-without-fetch":           {"joins-by-fetching", "without a fetch", "writers,acks-1,cut-line", ""},
-		"journal-outlives-truncation":  {"", "", "all-crash", ""},
 		"leak-memory":                  {"bounded-resources", "the heap has", "", ""},
 		"share-early-response":         {"", "is delivered again", "share-group", ""},
 		"share-no-fence":               {"", "is delivered again", "unaware-leader", ""},
@@ -43,6 +42,10 @@ func breakages() map[string]breakage {
 		"attach-only-appends":          {"read-replica", "the read replica serves", "", ""},
 		"attach-shows-hidden": {
 			"read-replica", ", and the checkpoint", "undo-records,delete-records", "",
+		},
+		"journal-outlives-truncation": {
+			"own-words", "failed to open log", "writers,acks-1,kill,cut-off-leader,isolation,all-crash",
+			"flush-policy,old-level,tiered-storage,default-timers,link,disasters",
 		},
 		"compaction-forgets-producer": {
 			"replicas-agree", "has the producer state", "compaction,transactions", "",
