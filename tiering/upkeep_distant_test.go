@@ -165,6 +165,7 @@ func (u *upkept) eraser() (*erase.Eraser, erase.Request) {
 	return erase.New(erase.Options{
 		Layers:    func(*image.Image) settings.BrokerLayers { return settings.BrokerLayers{} },
 		Evictable: u.tier.Tracker().Evictable,
+		Replays:   func(context.Context) (map[kafka.TopicID][]string, bool) { return nil, true },
 		Logger:    slog.New(slog.DiscardHandler), NodeID: testBroker, Now: time.Now, Metadata: u.meta,
 		Garbage: alwaysCheckpointed{u.meta}, Reserved: u.meta.Reserved, Brokers: &loopback{}, Logs: u.logs,
 		Bucket: u.bucket, Tier: uncached{u.tier}, Rewriter: u.rewriter(nil), Owns: func(context.Context) error { return nil },
