@@ -15,7 +15,7 @@ type Basis string
 
 const (
 	guarantee  Basis = "guarantee" // the documented behaviour includes the case
-	limit      Basis = "limit"     // an inherent limit in docs/reference/guarantees.md, or one that Kafka shares
+	limit      Basis = "limit"     // an inherent limit or one that Kafka shares: see docs/internals/rare-limits.md
 	openDefect Basis = "defect"    // an open defect; the row goes with its fix
 	unknown    Basis = "unknown"   // the simulation cannot tell what is right, so it proves nothing about the case
 )

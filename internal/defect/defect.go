@@ -70,7 +70,7 @@ func reproduce(t *testing.T, symptom *regexp.Regexp) (output string, err error) 
 	output = string(printed)
 	if err == nil {
 		return output, errors.New("the test did not fail: if the defect is fixed, remove defect.Expect and its row " +
-			"in the guarantees")
+			"in docs/internals/rare-limits.md")
 	}
 	// A panic or a timeout exits with 2. A data race is reported as a message.
 	messages := messagesIn(output)
