@@ -273,7 +273,7 @@ func TestDurabilityReportsCorruptionBelowFlushedOffset(t *testing.T) {
 			s.Produce(s.Client(), testbed.Numbered("events", 0, i, 1, 100)...)
 		}
 		s.Produce(s.Client(), sent...)
-		s.Sleep(5 * time.Second) // the flushed offset goes to the state database
+		s.Sleep(2 * time.Minute) // until the journal has no copy
 		s.PowerOff(machine.LoseNothing)
 		s.DiscardNode()
 		name := path.Join(machine.DataDir, "log", "events-0", "00000000000000000000.log")

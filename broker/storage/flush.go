@@ -230,7 +230,7 @@ func (w *flushWork) run(l *Log) error {
 	return w.saveGaps(l)
 }
 
-// syncEntries writes the epoch file and syncs the directories. Each sync of the partition directory starts a generation.
+// syncEntries writes the epoch file and syncs the directories. A sync of the partition directory starts a generation.
 func (w *flushWork) syncEntries(l *Log) (err error) {
 	generation := l.generation
 	if w.syncPartitionDir {

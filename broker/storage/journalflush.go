@@ -12,9 +12,9 @@ import (
 	"github.com/firnlog/firn/internal/vfs"
 )
 
-// A journal entry does not name a partition, but a generation: a random id in the name of an empty file in the partition
-// directory. An entry is replayed only into a directory that has this file. Within a generation, the log changes only
-// by appends to one segment, so a replay writes nothing but the bytes that were there.
+// A journal entry does not name a partition, but a generation: a random id in the name of an empty file in the
+// partition directory. An entry is replayed only into a directory that has this file. Within a generation, the log
+// changes only by appends to one segment, so a replay writes nothing but the bytes that were there.
 //
 // Any other change first syncs the segments, and then ends the generation. A truncation does so before it begins. After
 // a roll the next flush does, and only then can the segment be rewritten or deleted. The file stays with a directory

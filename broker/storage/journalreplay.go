@@ -69,8 +69,8 @@ func (g generations) anyIn(logDir string) bool {
 	return false
 }
 
-// eachRun visits the bytes that a log directory's journal has for segments, in order for each segment. It joins adjacent
-// entries, because a system call for each small one would be slow.
+// eachRun visits the bytes that a log directory's journal has for segments, in order for each segment. It joins
+// adjacent entries, because a system call for each small one would be slow.
 func (g generations) eachRun(fsys vfs.FS, logDir string, visit func(segment string, position int64, data []byte) error,
 ) (journalFindings, error) {
 	runs, buffered := map[kafka.UUID]*journalEntry{}, 0

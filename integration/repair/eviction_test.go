@@ -105,7 +105,9 @@ func TestDisablingTieredStorageKeepsEvictedRecords(t *testing.T) {
 		c.setFreeBytes(shortDisk, 1, 2, 3) // no room for a download
 		c.Configure(4, "t", "remote.storage.enable=false", "remote.log.delete.on.disable=true", "firn.undo.ms=0")
 		for _, id := range []int{1, 2} {
-			c.Restart(id)
+			c.Stop(id)
+			c.setFreeBytes(shortDisk, id) // the stop has emptied the journal
+			c.Begin(id)
 			c.AwaitInSync("t")
 		}
 		c.Sleep(time.Minute)
