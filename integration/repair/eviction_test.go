@@ -65,11 +65,14 @@ func TestEvictionStopsWhenTheBucketIsTakenOver(t *testing.T) {
 
 func TestEvictionKeepsTheCopiesOfAMissingObject(t *testing.T) {
 	withObjects(t, func(c objectCluster, sent []*kgo.Record) {
+		c.Sleep(3 * time.Second) // until the followers have rolled at offset 300
 		c.Configure(4, "t", "firn.remote.roll.ms=1000")
-		for range 2 { // only the leader rolls in between
+		resume := c.inject(testbed.SegmentPuts(), objectstoretest.Refuse()) // only the leader rolls before an upload
+		for range 2 {
 			sent = append(sent, c.ProduceBatches("t", 0, len(sent), 100)...)
 			c.Sleep(1500 * time.Millisecond)
 		}
+		resume()
 		c.AwaitUploadOfT()
 		end := c.inject(testbed.SegmentPuts(), objectstoretest.Refuse()) // no repair
 		c.damage(c.Segments()[4], "missing")
