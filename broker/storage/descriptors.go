@@ -4,6 +4,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/firnlog/firn/internal/retry"
 	"github.com/firnlog/firn/internal/vfs"
 )
 
@@ -41,10 +42,16 @@ func (p *shortageRetry) wait(err error) bool {
 	return true
 }
 
-// relieve logs a resource shortage, closes idle files and memory maps, and reports whether it closed any.
+// relieve logs a resource shortage, closes idle files and memory maps, and reports whether it closed any. If no file is
+// idle, it has the journals turn, which releases the segments that rely on them.
 func (e *environment) relieve(shortage error) (closed bool) {
 	e.tellShortage(shortage)
 	closedFiles, closedMaps := e.files.closeIdle(), e.maps.closeIdle()
+	if !closedFiles {
+		for _, j := range e.journals {
+			retry.Wake(j.filling)
+		}
+	}
 	return closedFiles || closedMaps
 }
 

@@ -25,6 +25,7 @@ type environment struct {
 	countMarkers   bool         // ManagerOptions.LookupsCountMarkers
 	mayJournal     func() bool  // ManagerOptions.Journal
 	journaled      atomic.Int32 // the number of segments that are held open for a journal
+	journals       []*journal   // one for each log directory
 
 	damaged chan struct{} // signals that a segment was found corrupt or missing
 	// The times of the last warnings, in Unix nanoseconds; 0 means never.

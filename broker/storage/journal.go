@@ -39,7 +39,7 @@ type journal struct {
 	dir     *directory
 	limit   int64         // maxJournalFile, which tests lower
 	started atomic.Bool   // the files are open
-	filling chan struct{} // signals that the active file is nearly full
+	filling chan struct{} // signals that the active file is nearly full, or that descriptors have run out
 
 	// turning is a semaphore held during a turn, and guards spare. It is taken before Log.flushing.
 	turning chan struct{}
@@ -61,10 +61,12 @@ type journalFile struct {
 }
 
 func newJournal(dir *directory) *journal {
-	return &journal{
+	j := &journal{
 		dir: dir, limit: maxJournalFile,
 		filling: make(chan struct{}, 1), turning: make(chan struct{}, 1), writing: make(chan struct{}, 1),
 	}
+	dir.env.journals = append(dir.env.journals, j)
+	return j
 }
 
 // run starts the journal as soon as ManagerOptions.Journal allows it, and then serves flushes until ctx is done.
@@ -232,7 +234,7 @@ func (j *journal) turn(shrink bool) error {
 // emptySpare syncs the segments that rely on the spare file, and starts its next lap. It needs turning.
 func (j *journal) emptySpare(shrink bool) error {
 	f := j.spare
-	if !f.used && f.sequence > j.active.sequence && (!shrink || f.size == journalHeaderSize) {
+	if !shrink && !f.used && f.sequence > j.active.sequence { // a failed write may have left bytes beyond f.size
 		return j.dir.err()
 	}
 	var group errgroup.Group

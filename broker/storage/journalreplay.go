@@ -23,19 +23,19 @@ import (
 // generations tells to which partition directories journal entries apply. A generation has several only if an operator
 // has copied a directory.
 type generations struct {
-	dirs     map[kafka.UUID][]string
-	unlisted error // a partition directory could not be listed, so its generation is unknown
+	dirs map[kafka.UUID][]string
+	// unlisted has an error for each log directory in which a listing has failed, so that a generation may be unknown.
+	unlisted map[string]error
 }
 
 // findGenerations lists the partition directories of log directories, including those that are not in service.
 func findGenerations(fsys vfs.FS, logDirs ...string) generations {
-	found := generations{dirs: map[kafka.UUID][]string{}}
+	found := generations{dirs: map[kafka.UUID][]string{}, unlisted: map[string]error{}}
 	var mu sync.Mutex // guards found.dirs
-	var group errgroup.Group
-	group.SetLimit(loadWorkers)
 	for _, logDir := range logDirs {
+		var group errgroup.Group
+		group.SetLimit(loadWorkers)
 		names, err := fsys.List(logDir)
-		found.unlisted = cmp.Or(found.unlisted, err)
 		for _, name := range names {
 			if _, named := parseAnyDirName(name); !named || strings.HasSuffix(name, deletedDirSuffix) {
 				continue
@@ -54,8 +54,8 @@ func findGenerations(fsys vfs.FS, logDirs ...string) generations {
 				return err
 			})
 		}
+		found.unlisted[logDir] = cmp.Or(err, group.Wait())
 	}
-	found.unlisted = cmp.Or(found.unlisted, group.Wait())
 	return found
 }
 
@@ -90,7 +90,7 @@ func (g generations) eachRun(fsys vfs.FS, logDir string, visit func(segment stri
 	}
 	found, err := readJournal(fsys, logDir, func(entry journalEntry) (err error) {
 		if g.dirs[entry.generation] == nil {
-			return g.unlisted
+			return g.unlisted[logDir]
 		}
 		run := runs[entry.generation]
 		if run != nil && (run.baseOffset != entry.baseOffset || run.position+int64(len(run.data)) != entry.position) {

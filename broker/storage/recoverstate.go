@@ -44,6 +44,10 @@ func (r *recovery) putInService() error {
 	if r.isDurable() {
 		r.publish(start, r.end)
 		l.active().flushedSize = l.active().state.Size
+		if !r.clean && !l.generation.IsZero() { // the process may have been killed before it synced the generation's file
+			l.generation = kafka.UUID{}
+			_ = l.removeGenerations() // the next flush tries again
+		}
 		l.releaseActiveFile()
 		return nil
 	}
