@@ -66,7 +66,7 @@ func (m *Manager) flushBefore(all []pendingISRChange) {
 }
 
 // narrow switches the partitions that are about to request an ISR within one failure domain to group commit, and
-// returns them.
+// returns those that may have committed records without a flush.
 func (m *Manager) narrow(all []pendingISRChange) (narrowing []*Partition) {
 	m.applying <- struct{}{}
 	defer func() { <-m.applying }()
@@ -80,6 +80,9 @@ func (m *Manager) narrow(all []pendingISRChange) (narrowing []*Partition) {
 		spec, found := img.PartitionByID(p.id)
 		if found && spec.PartitionEpoch == epoch && len(isr) > 0 && img.InOneFailureDomain(isr) {
 			p.narrowsBy = epoch + 1
+			if p.groupCommit() && p.log.HighWatermark() <= p.log.FlushedOffset() {
+				continue
+			}
 			p.log.SetPolicy(storage.FlushGroup) // also starts a flush, so that all these logs flush concurrently
 			narrowing = append(narrowing, p)
 		}

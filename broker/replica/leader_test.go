@@ -60,18 +60,23 @@ type leaderPlay struct {
 func newLeaderPlay(t *testing.T) *leaderPlay { return newBrokerPlay(t, 1, vfs.NewMem()) }
 
 // newBrokerPlay starts a broker on a disk.
-func newBrokerPlay(t *testing.T, id kafka.BrokerID, disk *vfs.Mem) *leaderPlay {
+func newBrokerPlay(t *testing.T, id kafka.BrokerID, disk *vfs.Mem, change ...func(*storage.ManagerOptions),
+) *leaderPlay {
 	p := &leaderPlay{
 		t: t, image: image.Empty(), answers: "granted", registry: prometheus.NewRegistry(),
 		brokers: map[kafka.BrokerID]*image.Broker{}, disk: disk, registered: true,
 	}
 	p.topic = &image.Topic{ID: kafka.TopicID{1}, Name: "topic", Partitions: image.NewPartitions(1)}
 	logger := slog.New(slog.DiscardHandler)
-	var err error
-	p.logs, err = storage.NewManager(storage.ManagerOptions{
+	options := storage.ManagerOptions{
 		FS: disk, Dirs: []storage.Directory{{Path: "log"}}, Store: &mapStore{keys: map[string][]byte{}},
 		Logger: logger,
-	})
+	}
+	for _, fn := range change {
+		fn(&options)
+	}
+	var err error
+	p.logs, err = storage.NewManager(options)
 	if err == nil {
 		_, err = p.logs.Load(t.Context(), func(kafka.TopicPartition, kafka.TopicID) (storage.Config, bool) {
 			return storage.Config{}, true
