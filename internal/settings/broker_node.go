@@ -8,8 +8,8 @@ func brokerNodeRows() []row {
 		{"broker.id", Int, "-1", ReadOnly, nil, Acts,
 			"The old name of node.id. If both are set, they must be equal."},
 		{"broker.rack", String, null, ReadOnly, nil, Acts,
-			"The rack of this node, which is reported to clients. Replicas in one rack count as one failure domain, " +
-				"and so do those without a rack."},
+			"The rack of this node, which is reported to clients. Replicas count as one failure domain " +
+				"unless they name different racks."},
 		{"broker.session.timeout.ms", Int, "9000", ReadOnly, nil, Acts,
 			"Milliseconds without a heartbeat after which a broker is fenced."},
 		{"config.providers", List, "", ClusterWide, nil, Acts,

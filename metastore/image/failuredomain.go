@@ -5,25 +5,23 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// InOneFailureDomain reports whether brokers may lose power together: they are one broker, or are all in one rack. From
-// feature level 12, brokers without a rack count as one rack.
+// InOneFailureDomain reports whether brokers may lose power together: they are one broker, or no two of them name
+// different racks. Below feature level 12, a broker without a rack counts as a rack of its own.
 func (i *Image) InOneFailureDomain(ids []kafka.BrokerID) bool {
+	var rack *string
+	several, apart := false, false
 	for _, id := range ids {
-		if id != ids[0] && !i.shareRack(ids[0], id) {
+		several = several || id != ids[0]
+		switch broker, known := i.Broker(id); {
+		case !known:
+			apart = true
+		case broker.Rack == nil:
+			apart = apart || !i.Supports(feature.Journal)
+		case rack != nil && *rack != *broker.Rack:
 			return false
+		default:
+			rack = broker.Rack
 		}
 	}
-	return true
-}
-
-func (i *Image) shareRack(one, other kafka.BrokerID) bool {
-	a, knowsA := i.Broker(one)
-	b, knowsB := i.Broker(other)
-	switch {
-	case !knowsA || !knowsB:
-		return false
-	case a.Rack == nil && b.Rack == nil:
-		return i.Supports(feature.Journal)
-	}
-	return a.Rack != nil && b.Rack != nil && *a.Rack == *b.Rack
+	return !several || !apart
 }
