@@ -20,6 +20,8 @@ import (
 const (
 	// maxJournalFile limits each of a journal's two files, and so the time that its replay takes.
 	maxJournalFile = 64 << 20
+	// journalShare limits each file to that part of a small disk, because eviction cannot free the journal's space.
+	journalShare = 256
 	// journalInterval is how often the segments that rely on the journal are synced, unless a file fills up earlier.
 	journalInterval = time.Minute
 	// maxJournalPadding limits the zeros by which a growing file is extended. A sync within them changes no metadata.
@@ -37,7 +39,6 @@ const (
 // journalflush.go has the side of the logs, and journalreplay.go the recovery.
 type journal struct {
 	dir     *directory
-	limit   int64         // maxJournalFile, which tests lower
 	started atomic.Bool   // the files are open
 	filling chan struct{} // signals that the active file is nearly full, or that descriptors have run out
 
@@ -49,6 +50,7 @@ type journal struct {
 	writing chan struct{}
 	active  *journalFile
 	frame   []byte
+	limit   int64 // a file of this size takes no more frames
 }
 
 type journalFile struct {
@@ -193,9 +195,11 @@ func (j *journal) writeFrame(f *journalFile) error {
 	end := f.end + int64(len(j.frame))
 	if end > f.size {
 		padding := min(end/4, maxJournalPadding)
-		if err := j.dir.room(end + padding - f.size); err != nil {
-			return err
+		space, err := j.dir.env.fs.Space(j.dir.path)
+		if err != nil || space.FreeBytes-(end+padding-f.size) < j.dir.env.reserve {
+			return cmp.Or(err, ErrNoSpace)
 		}
+		j.limit = min(maxJournalFile, space.TotalBytes/journalShare)
 		j.frame = append(j.frame, make([]byte, padding)...)
 	}
 	_, err := f.file.WriteAt(j.frame, f.end)
