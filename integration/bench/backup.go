@@ -130,7 +130,7 @@ func (r *backupRun) intervals(wanted int) int {
 
 func (r *backupRun) run(ctx context.Context, load openLoad) (done int64, values report.Values, err error) {
 	const pauses = "firn_backup_paused_seconds_total"
-	before, err := r.metric(ctx, pauses)
+	before, err := r.node.metric(ctx, pauses)
 	if err != nil {
 		return 0, nil, err
 	}
@@ -143,7 +143,7 @@ func (r *backupRun) run(ctx context.Context, load openLoad) (done int64, values 
 	}); err != nil {
 		return 0, nil, err
 	}
-	after, err := r.metric(ctx, pauses)
+	after, err := r.node.metric(ctx, pauses)
 	if err != nil {
 		return 0, nil, err
 	}
@@ -173,7 +173,7 @@ func (r *backupRun) flatOut(ctx context.Context, full *sample, values report.Val
 		return nil
 	}
 	err := every(ctx, 200*time.Millisecond, 2*time.Minute, func(ctx context.Context) error {
-		age, err := r.metric(ctx, `firn_tier_at_risk_age_seconds{backup="true"}`)
+		age, err := r.node.metric(ctx, `firn_tier_at_risk_age_seconds{backup="true"}`)
 		if err == nil && age != 0 {
 			err = fmt.Errorf("the backup lacks records that are %g s old", age)
 		}
@@ -183,9 +183,20 @@ func (r *backupRun) flatOut(ctx context.Context, full *sample, values report.Val
 	return err
 }
 
-// metric returns the value of one of the node's series.
-func (r *backupRun) metric(ctx context.Context, series string) (float64, error) {
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+r.node.HTTP+"/metrics", nil)
+// metric returns the sum of a series over all nodes.
+func (r *running) metric(ctx context.Context, series string) (sum float64, _ error) {
+	for _, node := range r.nodes {
+		value, err := metricAt(ctx, node.HTTP, series)
+		if err != nil {
+			return 0, err
+		}
+		sum += value
+	}
+	return sum, nil
+}
+
+func metricAt(ctx context.Context, address, series string) (float64, error) {
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+address+"/metrics", nil)
 	if err != nil {
 		return 0, err
 	}

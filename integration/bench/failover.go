@@ -67,7 +67,8 @@ func failoverRows() (entries []entry) {
 					who = "The controller"
 				}
 				entries = append(entries, entry{run: f.compare, Row: report.Row{
-					Name: fmt.Sprintf("failover-%s-%s-p%d", kind.name, role, partitions), Section: "Failover", Class: "A",
+					Name: fmt.Sprintf("failover-%s-%s-p%d", kind.name, role, partitions), Section: "Failover",
+					Class:   report.ClassBToA,
 					What:    fmt.Sprintf("%s leads a third of %d partitions and %s", who, partitions, kind.what),
 					Subject: "firn", Base: "Kafka", Metrics: waitMetrics(), ByName: true, Seconds: 300,
 					Goals: []report.Goal{{Metric: report.RdkafkaWait, Absolute: true, AtMost: true, Value: kind.goal}},

@@ -12,7 +12,7 @@ func headlines() []report.Headline {
 	cpu := func(row, title string) report.Headline {
 		return line(row, report.CPUPerGB, "s/GB", title+": CPU time of the broker")
 	}
-	const small = "produce-1KiB-16KiB-p1-acks1-none"
+	const small, keyed = "produce-1KiB-16KiB-p1-acks1-none", "keyed-1k-p100-kafka"
 	return []report.Headline{
 		line(small, report.Rate, "MB/s", "Produce, `acks=1`, 16 KiB requests"),
 		line(small, report.P99, "ms", "The same, p99 latency"),
@@ -20,6 +20,9 @@ func headlines() []report.Headline {
 		line("steady-1MiB-lz4", report.Rate, "MB/s", "The same with lz4, while retention deletes segments"),
 		line("replicated-1MiB", report.Rate, "MB/s", "Three nodes: produce, `acks=all`, 1 MiB requests"),
 		line("replicated-1MiB", report.P99, "ms", "The same, p99 latency"),
+		line(keyed, report.P50, "ms", "Three nodes, firn with its backup: 1,000 records a second to 100 partitions, p50"),
+		line(keyed, report.P99, "ms", "The same, p99 latency"),
+		cpu(keyed, "The same"),
 		// These clients fill their own core, so their rate says nothing about the broker.
 		cpu("rdkafka-producer-perf", "librdkafka producer, `acks=1`, one partition"),
 		cpu("rdkafka-producer-tls", "librdkafka producer, `acks=1`, one partition, TLS"),

@@ -248,6 +248,9 @@ func show(out io.Writer, row report.Row, result report.Result) {
 		}
 		fmt.Fprintln(out)
 	}
+	for _, remark := range result.Remarks() {
+		fmt.Fprintf(out, "  %s\n", remark)
+	}
 	fmt.Fprintf(out, "  took %.0f s, others used %.0f %% of the machine\n", result.Seconds, 100*result.Foreign)
 }
 

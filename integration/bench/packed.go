@@ -47,7 +47,9 @@ func packedRows() []entry {
 	rates := []report.Metric{report.Rate, report.CPUPerGB}
 	return []entry{
 		row(report.Row{
-			Name: "packed-flights", Seconds: 40, What: "The size of the demo's flights, in uncompressed batches of 16 KiB",
+			Name: "packed-flights", Seconds: 40,
+			What: "The size of the demo's flights, in uncompressed batches of 16 KiB. Retention is unlimited, so they are " +
+				"packed in columns",
 			Metrics: []report.Metric{report.Stored}, Goals: []report.Goal{{Metric: report.Stored, AtMost: true, Value: 0.2}},
 		}, storeIs{}, (*bench).flightsSide),
 		row(report.Row{

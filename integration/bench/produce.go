@@ -55,12 +55,18 @@ func (b *bench) produceSide(ctx context.Context, kind brokerKind, load produceLo
 	return b.produceOn(r, load, batch), nil
 }
 
+// mostUnprimed is the number of partitions above which creating their files would take much of a run.
+const mostUnprimed = 100
+
 func (b *bench) produceOn(r *running, load produceLoad, batch replay.Batch) *side {
 	produce := load.to(r, batch)
 	return &side{
 		broker: r,
 		before: func(ctx context.Context) (err error) {
 			produce.Topic, err = b.topic(ctx, r, load.partitions, topicSettings(r.kind, load.class))
+			if err == nil && load.partitions > mostUnprimed {
+				err = r.prime(ctx, produce.Topic, load.partitions)
+			}
 			return err
 		},
 		run: func(ctx context.Context, bytes int64) (int64, report.Values, error) {

@@ -16,15 +16,20 @@ const replicatedPartitions = 2 * clusterNodes
 
 func replicatedRows() []entry {
 	row := func(name, what string, on sideOn) entry {
+		speed := 1.2
+		if name == "1MiB" || name == "kgo" {
+			speed = 2
+		}
 		return entry{
 			Row: report.Row{
-				Name: "replicated-" + name, Section: "Three replicas", Class: "A", What: what, Subject: "firn", Base: "Kafka",
+				Name: "replicated-" + name, Section: "Three replicas", Class: report.ClassBToA, What: what, Subject: "firn",
+				Base: "Kafka",
 				Metrics: []report.Metric{
 					report.Rate, report.CPUPerGB, report.P50, report.P99, report.Max, report.Busy, report.Resident,
 					report.Switches, report.Calls,
 				},
 				Goals: []report.Goal{
-					{Metric: report.Rate, Value: 1.2}, {Metric: report.P99, AtMost: true, Value: 0.7},
+					{Metric: report.Rate, Value: speed}, {Metric: report.P99, AtMost: true, Value: 0.7},
 					{Metric: report.Max, Absolute: true, AtMost: true, EachRun: true, Value: 1000},
 					{Metric: report.CPUPerGB, AtMost: true, Value: 0.5},
 				},

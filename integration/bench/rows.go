@@ -28,7 +28,8 @@ func table() []entry {
 		bareRows(), tlsRows(), resourceRows(), startRows(), localLogRows(), compactionRows(), tierRows(), packedRows(),
 		indexRows(),
 		deepRows(), flightsRows(), wideRows(), attachRows(), besideRows(), linkRows(),
-		replicatedRows(), backupRows(), failoverRows(), brokerRows(), scaleRows(), exportRows(), tableRows(),
+		journalRows(), keyedRows(), replicatedRows(), // the last two share a warm cluster of Kafka
+		backupRows(), failoverRows(), brokerRows(), scaleRows(), exportRows(), tableRows(),
 	} {
 		all = append(all, rows...)
 	}

@@ -25,7 +25,7 @@ const scaleRuns = 2
 func scaleRows() []entry {
 	return []entry{{
 		Row: report.Row{
-			Name: "scale-failover", Section: scaleSection, Class: "A", Subject: "firn",
+			Name: "scale-failover", Section: scaleSection, Class: "B", Subject: "firn",
 			What:    "Like `failover-kill-controller-p1000`, but with 10,000 partitions",
 			Metrics: waitMetrics(), ByName: true, Seconds: 150,
 		},

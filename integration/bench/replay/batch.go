@@ -43,6 +43,9 @@ func LoadEvents(name string) (Events, error) {
 	return Events{lines}, nil
 }
 
+// RecordOverhead is the most that a record's own fields take: attributes, five lengths and deltas, no key, no headers.
+const RecordOverhead = 12
+
 // largestBatch is Kafka's max.message.bytes less a little: a larger batch is refused.
 const largestBatch = 1 << 20
 
@@ -82,9 +85,7 @@ func (e Events) fill(shape Shape, uncompressed int, timestamp int64, seed uint64
 	options := record.PlainProducer()
 	options.Codec = shape.Codec
 	builder := record.NewBuilder(options)
-	// A record's own fields take at most 12 bytes here: attributes, five lengths and deltas, no key, no headers.
-	const around = 12
-	count := max(1, (uncompressed-record.HeaderSize)/(shape.RecordBytes+around))
+	count := max(1, (uncompressed-record.HeaderSize)/(shape.RecordBytes+RecordOverhead))
 	for _, value := range e.Values(rand.New(rand.NewPCG(seed, uint64(shape.RecordBytes))), count, shape.RecordBytes) {
 		builder.Append(timestamp, nil, value)
 	}

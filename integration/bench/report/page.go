@@ -118,8 +118,8 @@ func note(row Row, result Result) string {
 	if result.WarmUp > 0 {
 		text += fmt.Sprintf(", %s GB of warm-up", number(result.WarmUp))
 	}
-	if result.Unsteady {
-		text += ", warm-up did not converge"
+	for _, remark := range result.Remarks() {
+		text += ", " + remark
 	}
 	if row.ByName {
 		text += fmt.Sprintf(", `make bench-kafka ROWS=%s`", row.Name)
@@ -178,11 +178,12 @@ const (
 	missed
 	unknown
 	notJudged
+	saturated
 )
 
 func (v verdict) String() string {
 	return [...]string{
-		"met", "met by the floor only", "**not met**", "no result", "not judged: other load",
+		"met", "met by the floor only", "**not met**", "no result", "not judged: other load", "not judged: saturated core",
 	}[v]
 }
 
@@ -206,6 +207,8 @@ func (r Result) verdict(goal Goal) verdict {
 		return unknown
 	case r.Foreign > disturbed:
 		return notJudged
+	case goal.Unsaturated && len(r.saturation()) > 0:
+		return saturated
 	case goal.met(value):
 		return met
 	case hasFloor && value <= nearFloor*floor.Median:

@@ -115,6 +115,36 @@ func TestSummaryMarksTheWinnerAndSeparatesFlushedRows(t *testing.T) {
 	}
 }
 
+func TestAResultAtAFixedRateNamesItsSaturatedCores(t *testing.T) {
+	for name, c := range map[string]struct {
+		subject, base Values
+		remarks       string
+		want          verdict
+	}{
+		"idle cores": {Values{Busy: 40, ClientBusy: 20}, Values{Busy: 89, ClientBusy: 20}, "", met},
+		"the base": {
+			Values{Busy: 40, ClientBusy: 20}, Values{Busy: 97, ClientBusy: 20}, "the base saturated the brokers' core", saturated,
+		},
+		"firn and its client": {
+			Values{Busy: 90, ClientBusy: 95}, Values{Busy: 50, ClientBusy: 20},
+			"firn saturated the brokers' core; the client's core was saturated with firn", saturated,
+		},
+		"full speed": {Values{Busy: 99}, Values{Busy: 99}, "", met},
+	} {
+		c.subject[P99], c.base[P99] = 1, 4
+		result := Result{Blocks: []Block{{Subject: []Values{c.subject}, Base: []Values{c.base}}}}
+		if got := strings.Join(result.Remarks(), "; "); got != c.remarks {
+			t.Errorf("%s: the remarks are %q, want %q", name, got, c.remarks)
+		}
+		if got := result.verdict(Goal{Metric: P99, AtMost: true, Value: 0.5, Unsaturated: true}); got != c.want {
+			t.Errorf("%s: the goal is %s, want %s", name, got, c.want)
+		}
+		if got := result.verdict(Goal{Metric: P99, AtMost: true, Value: 0.5}); got != met {
+			t.Errorf("%s: a goal that allows saturation is %s", name, got)
+		}
+	}
+}
+
 func TestConvergedNeedsIdleCompilersAndNoGain(t *testing.T) {
 	for name, c := range map[string]struct {
 		rates     []float64

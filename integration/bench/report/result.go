@@ -58,6 +58,46 @@ type Result struct {
 	Unsteady bool    `json:"unsteady,omitempty"`
 	// Failed is why there are no numbers.
 	Failed string `json:"failed,omitempty"`
+	// Outdated says how firn behaved differently when the row ran. It is written by hand, and the next run removes it.
+	Outdated string `json:"outdated,omitempty"`
+}
+
+// saturatedFrom is the percentage of a core from which it counts as saturated. The kernel's own threads are not in it.
+const saturatedFrom = 90
+
+// saturation describes each core that was saturated in the median run of a side. It applies to rows that measure
+// ClientBusy, which have a fixed rate: at full speed, a saturated core is the purpose.
+func (r Result) saturation() (cores []string) {
+	if _, fixedRate := r.Subject(ClientBusy); !fixedRate {
+		return nil
+	}
+	for _, c := range []struct {
+		of     func(Metric) (Spread, bool)
+		metric Metric
+		text   string
+	}{
+		{r.Subject, Busy, "firn saturated the brokers' core"},
+		{r.Base, Busy, "the base saturated the brokers' core"},
+		{r.Subject, ClientBusy, "the client's core was saturated with firn"},
+		{r.Base, ClientBusy, "the client's core was saturated with the base"},
+	} {
+		if busy, _ := c.of(c.metric); busy.Median >= saturatedFrom {
+			cores = append(cores, c.text)
+		}
+	}
+	return cores
+}
+
+// Remarks are what a reader must know to interpret the figures.
+func (r Result) Remarks() []string {
+	var remarks []string
+	if r.Unsteady {
+		remarks = append(remarks, "Kafka's warm-up did not converge")
+	}
+	if r.Outdated != "" {
+		remarks = append(remarks, r.Outdated)
+	}
+	return append(remarks, r.saturation()...)
 }
 
 // Machine is where it was measured.

@@ -27,6 +27,9 @@ type Row struct {
 	ByName bool
 }
 
+// ClassBToA is the class of a row whose subject waits for an fsync, and whose base does not.
+const ClassBToA = "B ÷ A"
+
 // DistantSection has the rows that compare firn with plain requests to a model of Amazon S3.
 const DistantSection = "A model of Amazon S3"
 
@@ -59,6 +62,13 @@ const (
 	StartCPU     Metric = "startup CPU-s"
 	IdleCPU      Metric = "idle, % of a core"
 	PerConnected Metric = "KiB/connection"
+
+	ConsumedP50 Metric = "until consumed: p50, ms"
+	ConsumedP99 Metric = "until consumed: p99, ms"
+	ClientBusy  Metric = "client's core busy, %"
+	Flushes     Metric = "flushes/s"
+	BackedUp    Metric = "uploaded by the backup, MB/s"
+	LongerStart Metric = "longer start, ms"
 
 	Stored Metric = "stored, MB"
 
@@ -111,6 +121,8 @@ type Goal struct {
 	AtMost   bool // or at least
 	EachRun  bool // with Absolute and AtMost: of the subject's highest run, not of its median
 	Value    float64
+	// Unsaturated goals are not judged if a core was saturated.
+	Unsaturated bool
 	// Floor, if there is one, is the metric whose ratio is what the machine can give. A ratio above Value meets the goal
 	// if it is at most nearFloor times that.
 	Floor Metric

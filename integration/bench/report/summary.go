@@ -24,12 +24,13 @@ range.`
 
 	atDefaults = `## Kafka at its defaults
 
-Neither broker waits for the disk. A single firn node would [by default](reference/guarantees.md#durability), so it
-runs with ` + "`firn.log.flush.policy=os`" + `. Three nodes run with firn's defaults. They share one core and one disk.`
+Kafka does not wait for the disk, and firn does [by default](reference/guarantees.md#durability). A single firn node
+therefore runs with ` + "`firn.log.flush.policy=os`" + `. Three nodes keep the default, so only firn waits for the
+disk. They share one core and one disk.`
 
 	withFlush = "## Kafka with `flush.messages=1`" + `
 
-Both brokers flush before they acknowledge. That is the default for a single firn node, but not for Kafka.`
+Both brokers flush before they acknowledge. That is the default for firn, but not for Kafka.`
 
 	coldReplay = `## Cold replay
 
@@ -110,8 +111,8 @@ func (h Headline) line(result Result, remark string) string {
 	if result.Effort != "" {
 		remark += " (`EFFORT=" + result.Effort + "`)"
 	}
-	if result.Unsteady {
-		remark += " (Kafka's warm-up did not converge)"
+	for _, text := range result.Remarks() {
+		remark += " (" + text + ")"
 	}
 	return fmt.Sprintf("| %s%s | %s | %s |", h.Title, remark, ours, theirs)
 }
