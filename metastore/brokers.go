@@ -164,8 +164,9 @@ func (t *transition) setFeatureLevel(cmd command.SetFeatureLevel) error {
 		// Ignore a stale command that would lower the feature level. Below NoDowngrade, old Raft entries replay as they ran.
 		return nil
 	}
-	stored := t.image.Supports(feature.Inheritance)
+	before, stored := t.image, t.image.Supports(feature.Inheritance)
 	t.image = t.image.WithFeatureLevel(cmd.Name, cmd.Level)
+	t.changePartitions(controller.AnnounceLevel(before, t.image))
 	if !stored && t.image.Supports(feature.Inheritance) {
 		t.inherit(command.Inherit{}) // stores the predecessors that were derived so far
 	}

@@ -15,12 +15,23 @@ func announce(
 	img *image.Image, sessions *Sessions, broker kafka.BrokerID, changes []command.PartitionChange,
 ) []command.PartitionChange {
 	s := situation{Image: img, sessions: sessions, doubtful: kafka.NoBroker}
+	return s.preserveWitnesses(changes, func(p *image.Partition) bool { return slices.Contains(p.ISR, broker) })
+}
+
+// AnnounceLevel is like announce, for partitions whose leaders start to wait for their disks at a new feature level.
+func AnnounceLevel(before, after *image.Image) []command.PartitionChange {
+	s, next := situation{Image: before, doubtful: kafka.NoBroker}, situation{Image: after}
+	return s.preserveWitnesses(nil, func(p *image.Partition) bool { return next.waitsForDisk(p) && !s.waitsForDisk(p) })
+}
+
+func (s *situation) preserveWitnesses(changes []command.PartitionChange, concerned func(*image.Partition) bool,
+) []command.PartitionChange {
 	changed := map[kafka.TopicIDPartition]bool{}
 	for i := range changes {
 		changed[changes[i].Partition] = true
 	}
-	for _, p := range among(img, nil) {
-		if !changed[p.ID] && len(p.Replicas) > 1 && p.Leader != kafka.NoBroker && slices.Contains(p.ISR, broker) {
+	for _, p := range among(s.Image, nil) {
+		if !changed[p.ID] && len(p.Replicas) > 1 && p.Leader != kafka.NoBroker && concerned(p.Partition) {
 			change := keep(p.Partition)
 			change.Partition, change.Witnesses = p.ID, s.witnesses(p.Partition)
 			changes = append(changes, change)
