@@ -2,12 +2,14 @@ package storage
 
 import (
 	"bytes"
+	"math/rand/v2"
 	"strings"
 	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/vfs"
 )
 
@@ -118,4 +120,40 @@ func TestJournalReleasesItsSegmentsWhenDescriptorsRunOut(t *testing.T) {
 			time.Sleep(time.Second)
 		}
 	})
+}
+
+func TestJournalIsNotMissedInANewLogDirectory(t *testing.T) {
+	j := newJournaled(t)
+	j.must(j.Close())
+	j.must(j.mem.MkdirAll(newDir))
+	j.must(j.mem.Rename(oldDir+"/events-0", newDir+"/events-0"))
+	m, result := j.restart(j.mem, withDirs(oldDir, newDir), func(o *ManagerOptions) {
+		o.Expected = func(kafka.TopicIDPartition) kafka.UUID { return j.dirs[0].id }
+	})
+	if j.expectWhole(m); result.Truncated {
+		t.Error("a truncation is reported")
+	}
+}
+
+func TestJournalSurvivesAPowerLossAtEveryStepOfItsReplay(t *testing.T) {
+	for seed := range uint64(20) {
+		j, rng := newJournaled(t), rand.New(rand.NewPCG(seed, 3))
+		j.must(j.dirs[0].journal.turn(false))
+		j.must(j.produce())
+		first := j.mem.CrashClone(rng)
+		var second []*vfs.Mem
+		m, _ := j.restart(first, func(o *ManagerOptions) {
+			o.FS = vfs.NewFaulty(first, func(op vfs.Op) error {
+				if op.Kind.Changes() {
+					second = append(second, first.CrashClone(rng))
+				}
+				return nil
+			})
+		})
+		startJournals(t, m)
+		for _, left := range second {
+			m, _ := j.restart(left)
+			j.expectWhole(m)
+		}
+	}
 }

@@ -59,14 +59,18 @@ func findGenerations(fsys vfs.FS, logDirs ...string) generations {
 	return found
 }
 
-// anyIn reports whether a partition of a log directory has a generation.
-func (g generations) anyIn(logDir string) bool {
-	for _, dirs := range g.dirs {
-		if slices.ContainsFunc(dirs, func(dir string) bool { return path.Dir(dir) == path.Clean(logDir) }) {
-			return true
+// needsJournal reports whether a partition of a log directory has a generation. It ignores one that an operator has
+// moved from another online directory, whose journal has its entries.
+func (m *Manager) needsJournal(dir *directory, g generations) bool {
+	return slices.ContainsFunc(slices.Concat(slices.Collect(maps.Values(g.dirs))...), func(partitionDir string) bool {
+		if path.Dir(partitionDir) != path.Clean(dir.path) {
+			return false
 		}
-	}
-	return false
+		tp, _ := parseAnyDirName(path.Base(partitionDir))
+		id, err := readPartitionMetadata(m.env.fs, partitionDir)
+		from := m.serving(m.expectedDirectory(kafka.TopicIDPartition{ID: id, Partition: tp.Partition}))
+		return err != nil || from == nil || from == dir
+	})
 }
 
 // eachRun visits the bytes that a log directory's journal has for segments, in order for each segment. It joins
@@ -131,7 +135,7 @@ func (m *Manager) replayJournals() error {
 			!m.env.mayJournal() && m.isGone(names[0]) && m.isGone(names[1]) {
 			continue
 		}
-		switch err := dir.journal.replay(find()); {
+		switch err := m.replay(dir.journal, find()); {
 		case vfs.Full(err):
 			return fmt.Errorf("replay the journal of %s: free some disk space, and start again: %w", dir.path, err)
 		case err != nil:
@@ -141,7 +145,7 @@ func (m *Manager) replayJournals() error {
 	return nil
 }
 
-func (j *journal) replay(g generations) error {
+func (m *Manager) replay(j *journal, g generations) error {
 	env := j.dir.env
 	segments := replayedSegments{env: env, files: map[string]vfs.File{}}
 	found, err := g.eachRun(env.fs, j.dir.path, segments.write)
@@ -149,7 +153,7 @@ func (j *journal) replay(g generations) error {
 		return err
 	}
 	// Without a generation, the files were never complete, or nothing relies on them.
-	if (found.missing > 0 || found.damage != nil) && g.anyIn(j.dir.path) {
+	if (found.missing > 0 || found.damage != nil) && m.needsJournal(j.dir, g) {
 		reason := fs.ErrNotExist
 		if found.damage != nil {
 			reason = found.damage
