@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
@@ -18,15 +19,36 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/aws/aws-sdk-go-v2/aws"
+	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// TestAStoreThatDoesNotEncryptIsRefused: versitygw over a folder takes the headers and stores what it gets.
+// ignoreEncryption passes requests to a server without their headers for encryption, which versitygw rejects.
+func ignoreEncryption(t *testing.T, s3 *S3) http.Handler {
+	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: s3.address})
+	proxy.Transport = &http.Transport{DisableKeepAlives: true}
+	signer := v4.NewSigner(func(o *v4.SignerOptions) { o.DisableURIPathEscaping = true })
+	user := aws.Credentials{AccessKeyID: s3UserKey, SecretAccessKey: s3UserSecret}
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		maps.DeleteFunc(r.Header, func(name string, _ []string) bool { return strings.Contains(name, "-Side-Encryption") })
+		err := signer.SignHTTP(r.Context(), user, r, r.Header.Get("X-Amz-Content-Sha256"), "s3", "us-east-1", time.Now())
+		if err != nil {
+			t.Error(err)
+		}
+		proxy.ServeHTTP(w, r)
+	})
+}
+
 func TestAStoreThatDoesNotEncryptIsRefused(t *testing.T) {
 	s3 := ServeS3(t, testBucket)
 	setS3Environment(t, s3)
-	_, err := openBucket(t, s3.URL(testBucket, "firn")+"&sse=s3", io.Discard)
+	server := httptest.NewServer(ignoreEncryption(t, s3))
+	defer server.Close()
+	store := strings.Replace(s3.URL(testBucket, "firn"), s3.Endpoint, server.URL, 1)
+	_, err := openBucket(t, store+"&sse=s3", io.Discard)
 	if !strings.Contains(fmt.Sprint(err), "its encryption is none") {
 		t.Error(err)
 	}
@@ -110,8 +132,7 @@ func TestEachUserOfTheBucketBringsTheKeyOfSSEC(t *testing.T) {
 func demandKey(t *testing.T, s3 *S3, key string) (endpoint string, env []string) {
 	t.Helper()
 	const header = "X-Amz-Server-Side-Encryption-Customer-"
-	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: s3.address})
-	proxy.Transport = &http.Transport{DisableKeepAlives: true}
+	proxy := ignoreEncryption(t, s3)
 	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if strings.Contains(r.URL.Path, "/firn/") && r.Method != http.MethodDelete && r.Header.Get(header+"Key") != key {
 			t.Errorf("%s %s without the key", r.Method, r.URL)
