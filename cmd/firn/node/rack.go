@@ -1,7 +1,6 @@
 package node
 
 import (
-	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -50,7 +49,7 @@ func KubernetesRackCommand() *cobra.Command {
 		Use:   "kubernetes-rack NODE",
 		Short: "Derive broker.rack from a label of a Kubernetes node",
 		Long: "Look up the zone of a Kubernetes node, from inside a pod whose service account may get nodes. If the\n" +
-			"node lacks the label, its name is the rack, because brokers on one machine lose power together. The\n" +
+			"node lacks the label, there is no rack, because machines in one room can lose power together. The\n" +
 			"Helm chart runs this in an init container.",
 		Example: "  firn kubernetes-rack worker-1 --output rack.properties\n  firn serve --config rack.properties",
 		Args:    cli.Takes(cobra.ExactArgs(1)),
@@ -68,12 +67,12 @@ func KubernetesRackCommand() *cobra.Command {
 		if err != nil {
 			return nil, fmt.Errorf("get node %s from Kubernetes: %w", node, err)
 		}
-		found := &foundRack{Rack: cmp.Or(labels[*label], node), Label: *label, HasLabel: labels[*label] != ""}
-		if !isKubernetesName(found.Rack) {
+		found := &foundRack{Rack: labels[*label], Label: *label, HasLabel: labels[*label] != ""}
+		if found.HasLabel && !isKubernetesName(found.Rack) {
 			return nil, fmt.Errorf("%s of node %s is %q, which is not a valid label value", *label, node, found.Rack)
 		}
 		if *output != "" {
-			if err := os.WriteFile(*output, []byte("broker.rack="+found.Rack+"\n"), 0o644); err != nil {
+			if err := os.WriteFile(*output, []byte(found.properties()), 0o644); err != nil {
 				return nil, fmt.Errorf("--output: %w", err)
 			}
 		}
@@ -81,11 +80,15 @@ func KubernetesRackCommand() *cobra.Command {
 	})
 }
 
-func (r *foundRack) WriteText(w io.Writer) error {
+func (r *foundRack) properties() string {
 	if !r.HasLabel {
-		fmt.Fprintf(w, "# the node has no label %q, so its name is the rack\n", r.Label)
+		return fmt.Sprintf("# the node has no label %q, so there is no rack\n", r.Label)
 	}
-	_, err := fmt.Fprintf(w, "broker.rack=%s\n", r.Rack)
+	return "broker.rack=" + r.Rack + "\n"
+}
+
+func (r *foundRack) WriteText(w io.Writer) error {
+	_, err := io.WriteString(w, r.properties())
 	return err
 }
 

@@ -65,13 +65,15 @@ func findRack(t *testing.T, token string, trusted []byte, args ...string) (print
 	return out.String(), string(text), err
 }
 
-func TestTheRackIsALabelOfTheNodeOrItsName(t *testing.T) {
+func TestTheRackIsALabelOfTheNodeOrNone(t *testing.T) {
 	ca := certtest.NewCA("cluster")
 	serveKubernetes(t, ca)
-	for line, rack := range map[string]string{"zoned": "eu-west-1a", "zoned --label example.com/row": "7", "plain": "plain"} {
+	for line, want := range map[string]string{
+		"zoned": "broker.rack=eu-west-1a\n", "zoned --label example.com/row": "broker.rack=7\n",
+		"plain": "# the node has no label \"topology.kubernetes.io/zone\", so there is no rack\n",
+	} {
 		printed, written, err := findRack(t, "good", ca.PEM(), strings.Fields(line)...)
-		if err != nil || written != "broker.rack="+rack+"\n" || !strings.HasSuffix(printed, written) ||
-			strings.Contains(printed, "has no label") != (rack == "plain") {
+		if err != nil || written != want || printed != want {
 			t.Errorf("%s prints %q and writes %q: %v", line, printed, written, err)
 		}
 	}

@@ -24,7 +24,7 @@ schemaRegistry:
 
 rack:
   # The source of broker.rack.
-  #   node  An init container reads the label of the pod's node, or uses the node's name if the label is missing.
+  #   node  An init container reads the label of the pod's node. Without the label there is no rack.
   #         The chart creates a ClusterRole with permission to get nodes.
   #   pod   The label of the pod, to which Kubernetes 1.35 and later copy zone and region. Needs no RBAC. Without the
   #         label there is no rack.
