@@ -309,7 +309,10 @@ func describe(t tb, l *Log) described {
 		if err != nil {
 			t.Fatal(err)
 		}
-		d.Latest = fmt.Sprint(latest, found)
+		// If all lasting batches are markers, the latest record is in an old batch, which compaction may have removed.
+		if found && latest.Timestamp >= 1000 {
+			d.Latest = fmt.Sprint(latest)
+		}
 	}
 	return d
 }
