@@ -12,12 +12,13 @@ import (
 // recordOverhead is the approximate memory in bytes that a kgo.Record takes in addition to its content.
 const recordOverhead = 200
 
-// ErrBudgetSpent is a partition's error if a Budget has refused its first batch. A later fetch gets that batch again.
+// ErrBudgetSpent is a partition's error if a Budget has refused a batch. It comes with the records before that batch,
+// and a later fetch gets the rest.
 var ErrBudgetSpent = errors.New("the memory for decompressed records is in use")
 
 // Budget limits the memory of the records that kgo decodes from fetch responses, which can be a thousand times that of
-// the responses. It decompresses until Limit is reached, so it is exceeded by at most a batch. kgo treats a refused
-// batch like one that the broker has cut off. A Budget is safe for concurrent use.
+// the responses. It decompresses until Limit is reached, so it is exceeded by at most a batch. A Budget is safe for
+// concurrent use.
 type Budget struct {
 	Limit int64
 	Used  atomic.Int64
@@ -64,7 +65,7 @@ func (b *Budget) Process(options kgo.ProcessFetchPartitionOpts, answer *kmsg.Fet
 			b.Count(batch)
 		}
 	})
-	if errors.Is(fetched.Err, ErrBudgetSpent) { // the batches so far had no records to return
+	if errors.Is(fetched.Err, ErrBudgetSpent) {
 		fetched.Err = nil
 	}
 	return fetched, next

@@ -224,9 +224,8 @@ func (r *Reading) print(fetches kgo.Fetches, out *bufio.Writer) (idle bool, err 
 	idle = true
 	defer r.memory.polled()()
 	fetches.EachPartition(func(fetched kgo.FetchTopicPartition) {
-		if errors.Is(fetched.Err, records.ErrBudgetSpent) { // the client fetches these records again
-			idle = false
-			return
+		if errors.Is(fetched.Err, records.ErrBudgetSpent) { // the client fetches the later records again
+			idle, fetched.Err = false, nil
 		}
 		if errors.Is(fetched.Err, kerr.InvalidRecord) && err == nil { // the usual advice for this code is for producers
 			err = fmt.Errorf("consume %s partition %d: INVALID_RECORD: the next records were corrupt before their upload; "+
