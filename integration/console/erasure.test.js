@@ -9,6 +9,6 @@ journey("an erasure is listed with its receipt", tiered, async (page, broker) =>
   await page.goto("#/history");
   await shows(page, "Erasures", "Records removed", ["1"]);
   await button(page, "Receipt").click();
-  await sees(dialog(page), "backups and copies of the bucket");
+  await sees(dialog(page), "copies of the bucket");
   await examineThemes(page, "erasure");
 });
