@@ -94,8 +94,8 @@ func TestMetricsThatDashboardsAskFor(t *testing.T) {
 			}
 		}
 		for series, want := range map[string]float64{
-			`kafka_brokers{}`:                   1,
-			`kafka_topic_partitions{topic="t"}`: 3,
+			`kafka_brokers{}`:                                                 1,
+			`kafka_topic_partitions{topic="t"}`:                               3,
 			`kafka_topic_partition_current_offset{partition="1",topic="t"}`:   2,
 			`kafka_topic_partition_oldest_offset{partition="1",topic="t"}`:    0,
 			`kafka_topic_partition_current_offset{partition="2",topic="t"}`:   0,

@@ -26,7 +26,7 @@ func ForHost(config *tls.Config, host string) *tls.Config {
 		return c
 	}
 	name, trusted := c.ServerName, &trust{pool: c.RootCAs}
-	c.InsecureSkipVerify = true // VerifyConnection, below, replaces the standard checks
+	c.InsecureSkipVerify = true //nolint:gosec // VerifyConnection, below, replaces the standard checks
 	c.VerifyConnection = func(state tls.ConnectionState) error {
 		sent := state.PeerCertificates
 		chains, err := trusted.verify(sent, x509.ExtKeyUsageServerAuth, time.Now())

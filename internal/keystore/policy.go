@@ -147,7 +147,7 @@ func (p *policy) config() *tls.Config {
 		c.MinVersion = tls.VersionTLS13
 	}
 	if !p.tls13 {
-		c.MaxVersion = tls.VersionTLS12
+		c.MaxVersion = tls.VersionTLS12 //nolint:gosec // the settings ask for it
 	}
 	return c
 }
@@ -165,14 +165,14 @@ func (p *policy) client(own *tls.Certificate, trusted *trust) *tls.Config {
 	c := p.config()
 	c.RootCAs = trusted.certPool()
 	if p.dials12 {
-		c.MaxVersion = tls.VersionTLS12
+		c.MaxVersion = tls.VersionTLS12 //nolint:gosec // the settings ask for it
 	}
 	if own != nil {
 		// Send the certificate even if the server lists other CAs, so that the server can log which client it rejects.
 		c.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return own, nil }
 	}
 	if !p.checksHost {
-		c.InsecureSkipVerify = true // VerifyConnection, below, checks everything but the host name
+		c.InsecureSkipVerify = true //nolint:gosec // VerifyConnection, below, checks everything but the host name
 		c.VerifyConnection = func(state tls.ConnectionState) error {
 			_, err := trusted.verify(state.PeerCertificates, x509.ExtKeyUsageServerAuth, time.Now())
 			return err

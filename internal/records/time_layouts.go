@@ -27,7 +27,7 @@ func findLayout(text, start string, parts [][]string) (layout string, ok bool) {
 	if len(parts) == 0 {
 		return "", false
 	}
-	next, rest := parts[0], parts[1:]
+	next, rest := parts[0], parts[1:] //nolint:gosec // parts is not empty
 	for _, part := range next {
 		_, err := time.Parse(start+part, text)
 		if err == nil {

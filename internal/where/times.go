@@ -1,6 +1,7 @@
 package where
 
 import (
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -61,18 +62,21 @@ func timeOfDay(value ref.Val) (_ clock, valid bool) {
 		unit /= 10
 	}
 	units := [...]time.Duration{time.Hour, time.Minute, time.Second, unit}
+	larger := time.Duration(math.MaxInt64)
 	for i, digits := range [...]string{hours, minutes, seconds, fraction} {
-		var n time.Duration
+		var n int64
 		for _, digit := range digits {
 			if digit < '0' || digit > '9' {
 				return 0, false
 			}
-			n = 10*n + time.Duration(digit-'0')
+			n = 10*n + int64(digit-'0')
 		}
-		if i > 0 && n*units[i] >= units[i-1] {
+		unit = units[i] //nolint:gosec // both arrays have four items
+		part := time.Duration(n) * unit
+		if part >= larger {
 			return 0, false
 		}
-		total += n * units[i]
+		total, larger = total+part, unit
 	}
 	return clock(total), true
 }

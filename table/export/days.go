@@ -102,6 +102,7 @@ func (l *laterDays) spill() error {
 		if i+1 < len(l.runs) && l.runs[i+1].day == run.day && len(l.plain) < blockBytes {
 			continue
 		}
+		//nolint:staticcheck // its successor takes at most 8 MiB, and a row can be larger
 		l.packed, l.plain = s2.Encode(l.packed[:cap(l.packed)], l.plain), l.plain[:0]
 		l.blocks = append(l.blocks, stretch{run.day, l.spool.Size(), l.spool.Size() + int64(len(l.packed))})
 		if _, err := l.spool.Write(l.packed); err != nil {

@@ -85,6 +85,7 @@ func (w *Writer) Flush() error {
 		return nil
 	}
 	w.packed = slices.Grow(w.packed[:0], lengthBytes+s2.MaxEncodedLen(len(w.block)))
+	//nolint:staticcheck // its successor takes at most 8 MiB, and a row can be larger
 	size := len(s2.Encode(w.packed[lengthBytes:cap(w.packed)], w.block))
 	w.packed, w.block = w.packed[:lengthBytes+size], w.block[:0]
 	binary.BigEndian.PutUint32(w.packed, uint32(size))

@@ -111,6 +111,7 @@ func (s *Sorter) writeRun(ctx context.Context, to *File, from *Cursor) (run, err
 		}
 		room := lengthBytes + s2.MaxEncodedLen(len(s.plain))
 		s.packed = slices.Grow(s.packed[:0], room)[:room]
+		//nolint:staticcheck // its successor takes at most 8 MiB, and a row can be larger
 		size := len(s2.Encode(s.packed[lengthBytes:], s.plain))
 		binary.BigEndian.PutUint32(s.packed, uint32(size))
 		if _, err := to.Write(s.packed[:lengthBytes+size]); err != nil || ctx.Err() != nil {

@@ -89,8 +89,8 @@ func describeEstimate(e *view.PackEstimate) string {
 }
 
 func describeAdvice(topic string, a *view.PackAdvice) string {
-	return fmt.Sprintf("Producers compress with %s. New objects would be about %.0f%% smaller after `firn topic alter %s -c %s`.",
-		a.Codec, 100*a.Saving, topic, a.Setting)
+	return fmt.Sprintf("Producers compress with %s. New objects would be about %.0f%% smaller after "+
+		"`firn topic alter %s -c %s`.", a.Codec, 100*a.Saving, topic, a.Setting)
 }
 
 func (r *packResult) WriteText(w io.Writer) (err error) {

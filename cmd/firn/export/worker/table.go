@@ -39,6 +39,7 @@ func (t *table) open(ctx context.Context) (err error) {
 	}
 	config := t.job.Config
 	if config.Warehouse != "" {
+		//nolint:gosec // settings.IsTableName allows only letters, digits and _
 		if t.to, err = url.JoinPath(config.Warehouse, strings.Split(t.job.Table.Table, ".")...); err != nil {
 			return err
 		}
