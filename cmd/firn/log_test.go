@@ -204,7 +204,7 @@ func TestDumpsOfFilesAndObjects(t *testing.T) {
 
 func TestEveryTypeOfDumpedLineIsInItsSchema(t *testing.T) {
 	got := firn(t, "", "log", "dump", "--format", "help")
-	if got.status != 0 || strings.Contains(got.out, `"other"`) || strings.Count(got.out, "{\n  \"type\": ") != 24 {
+	if got.status != 0 || strings.Contains(got.out, `"other"`) || strings.Count(got.out, "{\n  \"type\": ") != 25 {
 		t.Errorf("status %d, error %q, printed\n%s", got.status, got.err, got.out)
 	}
 }
