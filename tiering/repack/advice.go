@@ -39,11 +39,8 @@ func (r *Repacker) Advise(ctx context.Context, topic *image.Topic) (sum Advice, 
 		}
 		result := &found[taken]
 		taken++
-		group.Go(func() error {
-			s, err := r.read(ctx, kafka.TopicIDPartition{ID: topic.ID, Partition: int32(number)}, newest)
-			if err == nil {
-				*result, err = r.recode(ctx, s.chunk)
-			}
+		group.Go(func() (err error) {
+			*result, err = r.adviseOn(ctx, kafka.TopicIDPartition{ID: topic.ID, Partition: int32(number)})
 			return err
 		})
 	}
@@ -54,6 +51,23 @@ func (r *Repacker) Advise(ctx context.Context, topic *image.Topic) (sum Advice, 
 		sum = Advice{max(sum.Codec, one.Codec), sum.Bytes + one.Bytes, sum.RecodedBytes + one.RecodedBytes}
 	}
 	return sum, nil
+}
+
+// adviseOn samples the start of a partition's last segment.
+func (r *Repacker) adviseOn(ctx context.Context, tp kafka.TopicIDPartition) (Advice, error) {
+	tree, err := r.options.Manifests.Get(ctx, tp)
+	if err != nil {
+		return Advice{}, err
+	}
+	entry, _, err := locate(ctx, tree, 1)
+	if err != nil || entry.DataBytes == 0 {
+		return Advice{}, err
+	}
+	chunk, _, err := r.read(ctx, tree, entry, 0)
+	if err != nil {
+		return Advice{}, err
+	}
+	return r.recode(ctx, chunk)
 }
 
 // recode measures the whole batches at the start of a chunk, until they fill a chunk after recompression. That chunk

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 
 	"golang.org/x/sync/errgroup"
 
@@ -49,7 +50,7 @@ func (r *Repacker) Estimate(ctx context.Context, topic *image.Topic) (estimate E
 			estimate.Bytes += partition.Tier.Bytes
 		}
 	}
-	effects := make([]effect, samples)
+	effects, chunks := make([]effect, samples), new(sync.Map)
 	group, ctx := errgroup.WithContext(objectstore.WithFlow(ctx, flow{}))
 	group.SetLimit(sampleRequests)
 	next, passed := 0, 0.0
@@ -61,7 +62,7 @@ func (r *Repacker) Estimate(ctx context.Context, topic *image.Topic) (estimate E
 		for ; next < samples && (float64(next)+0.5)/samples < passed+size; next++ {
 			result, at := &effects[next], ((float64(next)+0.5)/samples-passed)/size
 			group.Go(func() (err error) {
-				*result, err = r.sample(ctx, kafka.TopicIDPartition{ID: topic.ID, Partition: int32(number)}, at)
+				*result, err = r.sample(ctx, kafka.TopicIDPartition{ID: topic.ID, Partition: int32(number)}, at, chunks)
 				return err
 			})
 		}
@@ -85,65 +86,54 @@ func (r *Repacker) Estimate(ctx context.Context, topic *image.Topic) (estimate E
 type effect struct{ saved, plain float64 }
 
 // sample returns the effect of packing on one chunk. at is the chunk's relative position, from 0 to 1, in the
-// partition's stored bytes.
-func (r *Repacker) sample(ctx context.Context, tp kafka.TopicIDPartition, at float64) (effect, error) {
-	columns := r.options.Packer.InColumns(tp.ID)
-	s, err := r.read(ctx, tp, func(ctx context.Context, tree *manifest.Tree) (command.SegmentEntry, float64, error) {
-		entry, at, err := locate(ctx, tree, at)
-		if !entry.CanBePacked(columns) {
-			entry = command.SegmentEntry{}
-		}
-		return entry, at, err
-	})
-	if err != nil || s.chunk == nil {
-		return effect{}, err
-	}
-	stored, err := r.codec.StoredSize(ctx, s.chunk, columns)
-	if s.entry.IsPacked() && int64(stored) > s.storedBytes-s.storedBytes/32 {
-		return effect{}, err // the chunk stays as it is
-	}
-	data := float64(s.entry.ObjectBytes-int64(s.entry.TailBytes)) / float64(s.entry.ObjectBytes)
-	plain := float64(s.entry.DataBytes) / float64(s.entry.ObjectBytes)
-	return effect{saved: (1 - float64(stored)/float64(s.storedBytes)) * data, plain: plain}, err
-}
-
-// sampled is a plain chunk of an object.
-type sampled struct {
-	entry       command.SegmentEntry
-	chunk       []byte
-	storedBytes int64
-}
-
-// read reads the chunk at the relative position in the segment that choose returns. The result is zero if the segment
-// is, or if its object cannot be read: packing skips and reports such an object.
-func (r *Repacker) read(ctx context.Context, tp kafka.TopicIDPartition,
-	choose func(context.Context, *manifest.Tree) (command.SegmentEntry, float64, error),
-) (s sampled, err error) {
+// partition's stored bytes. chunks has the results of the estimate's other samples, which in a small topic often fall
+// into the same chunk.
+func (r *Repacker) sample(ctx context.Context, tp kafka.TopicIDPartition, at float64, chunks *sync.Map) (
+	effect, error,
+) {
 	tree, err := r.options.Manifests.Get(ctx, tp)
 	if err != nil {
-		return s, err
+		return effect{}, err
 	}
-	entry, at, err := choose(ctx, tree)
-	if err != nil || entry.DataBytes == 0 {
-		return s, err
+	columns := r.options.Packer.InColumns(tp.ID)
+	entry, at, err := locate(ctx, tree, at)
+	if err != nil || entry.DataBytes == 0 || !entry.CanBePacked(columns) {
+		return effect{}, err
 	}
-	key := tree.Key(entry).String()
-	tail, err := segment.ReadTail(ctx, r.options.Bucket, key, entry.ObjectBytes, entry.TailBytes)
-	if err == nil {
-		position := min(int64(at*float64(tail.DataBytes)), tail.DataBytes-1) / tail.ChunkBytes * tail.ChunkBytes
-		s = sampled{entry, make([]byte, min(tail.ChunkBytes, tail.DataBytes-position)), tail.StoredSizeAt(position)}
-		err = r.codec.Read(ctx, r.options.Bucket, key, tail, position, s.chunk)
-	}
-	if errors.Is(err, objectstore.ErrNotFound) || errors.Is(err, objectstore.ErrArchived) || segment.IsCorrupt(err) {
-		return sampled{}, nil
-	}
-	return s, err
+	position := min(int64(at*float64(entry.DataBytes)), entry.DataBytes-1)
+	position -= position % segment.DefaultChunkBytes
+	once, _ := chunks.LoadOrStore(fmt.Sprint(tree.Key(entry), position), sync.OnceValues(func() (effect, error) {
+		chunk, before, err := r.read(ctx, tree, entry, position)
+		if err != nil || chunk == nil {
+			return effect{}, err
+		}
+		stored, err := r.codec.StoredSize(ctx, chunk, columns)
+		if entry.IsPacked() && int64(stored) > before-before/32 {
+			return effect{}, err // the chunk stays as it is
+		}
+		data := float64(entry.ObjectBytes-int64(entry.TailBytes)) / float64(entry.ObjectBytes)
+		plain := float64(entry.DataBytes) / float64(entry.ObjectBytes)
+		return effect{saved: (1 - float64(stored)/float64(before)) * data, plain: plain}, err
+	}))
+	return once.(func() (effect, error))()
 }
 
-// newest chooses the start of a manifest's last segment.
-func newest(ctx context.Context, tree *manifest.Tree) (command.SegmentEntry, float64, error) {
-	entry, _, err := locate(ctx, tree, 1)
-	return entry, 0, err
+// read returns the plain chunk of a segment that has a position, and its stored size. The chunk is nil if the object
+// cannot be read: packing skips and reports such an object.
+func (r *Repacker) read(ctx context.Context, tree *manifest.Tree, entry command.SegmentEntry, position int64) (
+	chunk []byte, storedBytes int64, err error,
+) {
+	key := tree.Key(entry).String()
+	tail, err := segment.ReadTail(ctx, r.options.Bucket, key, entry.ObjectBytes, entry.TailBytes)
+	if err == nil && position < tail.DataBytes {
+		position -= position % tail.ChunkBytes
+		chunk, storedBytes = make([]byte, min(tail.ChunkBytes, tail.DataBytes-position)), tail.StoredSizeAt(position)
+		err = r.codec.Read(ctx, r.options.Bucket, key, tail, position, chunk)
+	}
+	if errors.Is(err, objectstore.ErrNotFound) || errors.Is(err, objectstore.ErrArchived) || segment.IsCorrupt(err) {
+		return nil, 0, nil
+	}
+	return chunk, storedBytes, err
 }
 
 // locate returns the segment at relative position at (0 to 1) in a manifest's stored bytes, and the corresponding
