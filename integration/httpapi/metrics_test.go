@@ -154,7 +154,7 @@ func TestMetricsMeasureLagAtLeader(t *testing.T) {
 		c.ProduceBatches("t", 0, 0, 20)
 		misdirect(c, 1, "n1:1")
 		c.Produce(c.Client(kgo.RequiredAcks(kgo.LeaderAck()), kgo.DisableIdempotentWrite()), testbed.Numbered("t", 0, 20, 7, 10)...)
-		c.Sleep(15 * time.Second)
+		c.Sleep(15500 * time.Millisecond)
 
 		request := kmsg.NewPtrListOffsetsRequest()
 		request.ReplicaID = -2
