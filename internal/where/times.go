@@ -71,7 +71,7 @@ func timeOfDay(value ref.Val) (_ clock, valid bool) {
 			}
 			n = 10*n + int64(digit-'0')
 		}
-		unit = units[i] //nolint:gosec // both arrays have four items
+		unit = units[i]
 		part := time.Duration(n) * unit
 		if part >= larger {
 			return 0, false
