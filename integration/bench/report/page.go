@@ -59,7 +59,8 @@ func (p *page) machine(m Machine) {
 	p.line("| | |\n|---|---|")
 	p.line("| Machine | %s, %d cores, %d GB of memory, Linux %s, %s |", m.Processor, m.Processors, m.MemoryGB,
 		m.Kernel, m.FileSystem)
-	p.line("| Versions | Apache Kafka %s on Java %s; firn at each row's commit, %s |", m.Kafka, m.Java, m.Go)
+	p.line("| Versions of the latest run | Apache Kafka %s on Java %s; firn at each row's commit, %s |",
+		m.Kafka, m.Java, m.Go)
 }
 
 func (p *page) section(name string, rows []Row, results map[string]Result) {
