@@ -69,10 +69,11 @@ func TestVerifyChecksBucket(t *testing.T) {
 // What waits to be deleted says for what: the grace time first, then two checkpoints without it.
 func TestTierStatusExplainsPendingGarbage(t *testing.T) {
 	testbed.InScenario(t, 62, []string{"firn.tier.undo.ms=0"}, func(s *testbed.Scenario) {
-		s.CreateTopic("events", 1, testbed.Tiered(map[string]string{"retention.ms": "3600000"}))
+		s.CreateTopic("events", 1, testbed.Tiered(nil))
 		s.ProduceTimed("events", 0, 600)
 		s.AwaitRemoteOnly("events")
 		before := len(s.Objects())
+		s.AlterTopic("events", "retention.ms=3600000") // only now, because expired records are not uploaded
 		s.WaitUntil("it has expired", func() bool { return listGarbage(s, http.MethodGet).Grace > 0 })
 		if now := listGarbage(s, http.MethodPost); now.Due > 0 || now.Pins > 0 {
 			t.Errorf("%+v", now)
