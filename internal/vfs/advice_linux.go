@@ -1,6 +1,19 @@
 package vfs
 
-import "golang.org/x/sys/unix"
+import (
+	"os"
+
+	"golang.org/x/sys/unix"
+)
+
+// keepAccessTime asks the kernel not to update the file's access time. Even with relatime, it would otherwise rewrite
+// the inode for the first read after each write. The kernel refuses if the file belongs to another user.
+func keepAccessTime(file *os.File) {
+	_ = control(file, func(fd int) error {
+		_, err := unix.FcntlInt(uintptr(fd), unix.F_SETFL, unix.O_NOATIME)
+		return err
+	})
+}
 
 // ReadAhead advises the kernel to prefetch a range of a file. It does not wait. Errors surface in the later read.
 func ReadAhead(file File, position, length int64) {

@@ -2,6 +2,10 @@
 
 package vfs
 
+import "os"
+
+func keepAccessTime(*os.File) {}
+
 // ReadAhead does nothing on this operating system.
 func ReadAhead(File, int64, int64) {}
 

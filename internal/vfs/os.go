@@ -116,6 +116,9 @@ func openFile(name string, flag int) (File, error) {
 	if err != nil {
 		return nil, err
 	}
+	if flag&os.O_RDWR != 0 {
+		keepAccessTime(file)
+	}
 	return osFile{file}, nil
 }
 
