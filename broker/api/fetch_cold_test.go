@@ -44,6 +44,7 @@ func (d *coldDisk) wrap(file vfs.File, err error) (vfs.File, error) {
 
 // chill takes a partition's records out of memory. The disk gives them back once spin is called.
 func (d *coldDisk) chill(partition string) {
+	time.Sleep(time.Second) // the page cache keeps what has just been written
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.cold, d.spun = partition, make(chan struct{})
@@ -211,6 +212,25 @@ func TestFetchOfASegmentThatIsEvictedMeanwhileShowsNoAbortedRecord(t *testing.T)
 		})
 		if values, _, stable := n.committed("a", 0); len(values) > 0 || stable != 2 {
 			t.Errorf("read %q, last stable offset %d", values, stable)
+		}
+	})
+}
+
+// A reader that keeps up costs one read, and no question to the kernel about the page cache.
+func TestFetchOfFreshRecordsDoesNotProbeThePageCache(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, disk := newColdNode(t)
+		calls := func() int64 {
+			before := disk.calls.Load()
+			if batches, _ := n.batchesOf(fetchRequest("a", kafka.TopicID{}, 0, 0)); batches[0] != 1 {
+				t.Errorf("batches: %v", batches)
+			}
+			return disk.calls.Load() - before
+		}
+		fresh := calls()
+		time.Sleep(time.Second)
+		if rested := calls(); fresh >= rested {
+			t.Errorf("%d calls for fresh records, and %d a second later", fresh, rested)
 		}
 	})
 }

@@ -218,6 +218,9 @@ func (l *Log) noteAppended(batch record.Batch, note noted, marker *record.EndMar
 	}
 	active.state.LastAppendedAt = max(appendedAt, active.state.LastAppendedAt)
 	l.newest = newestBatch{active, placeOf(batch, active.state.Size)}
+	if !active.fresh.holds(active.state.Size, appendedAt) {
+		active.fresh = freshBytes{from: active.state.Size, since: appendedAt}
+	}
 	active.note(note)
 	l.noteEpoch(batch.LeaderEpoch(), batch.BaseOffset())
 	if aborted, found := l.producers.update(batch, marker, appendedAt); found {

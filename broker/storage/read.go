@@ -150,6 +150,7 @@ type segmentView struct {
 	nextBase  int64 // base offset of the next segment; −1 for the active segment
 	logEnd    int64
 	newest    batchPlace // the last batch; its size is 0 if it is unknown
+	fresh     freshBytes
 	epochs    epochs.History
 	headers   headerSums
 
@@ -220,6 +221,7 @@ func (l *Log) viewOf(at int) segmentView {
 		endOffset: found.state.EndOffset,
 		nextBase:  -1,
 		logEnd:    l.endOffset.Load(),
+		fresh:     found.fresh,
 		epochs:    l.epochs.entries,
 		headers:   found.headers,
 	}
@@ -310,7 +312,7 @@ func (v *segmentView) tryRead(req ReadRequest, offset int64, resident bool) (Rea
 	if err == nil {
 		result, err = v.extent(scan, first, req)
 	}
-	if err == nil && resident && result.Size > 0 && !result.Region.Resident() {
+	if err == nil && resident && result.Size > 0 && !v.isResident(result.Region) {
 		err = vfs.ErrNotResident
 	}
 	// Check for corruption even if the result is empty, which a corrupt header can cause. The exception is a first batch

@@ -57,6 +57,7 @@ type segment struct {
 	headers  headerSums
 	entrySum int64         // bytes since the last index entry
 	recent   *recentPlaces // caches batch positions for reads with a Tally; allocated on first use
+	fresh    freshBytes
 	// flushedSize is the position below which the bytes are known to be durable, in this file or in the journal.
 	flushedSize int64
 	// guessed is set if state.MaxTimestampOffset is only the last offset of the batch with the largest timestamp.
