@@ -15,7 +15,7 @@ import (
 type AppendRequest struct {
 	// Version is the Produce API version, which determines the allowed codecs.
 	Version int16
-	// AwaitCommit is set for acks=all: the caller will wait until the high watermark reaches Appended.RequiredOffset.
+	// AwaitCommit is set for acks=all: the caller will pass Appended.RequiredOffset to Manager.AwaitCommit.
 	AwaitCommit bool
 	// Guard is the result of BeginVerification, for records that may start a transaction.
 	Guard VerificationGuard
@@ -109,6 +109,9 @@ func (p *Partition) appendOwn(log *storage.Log, state *leadership, batch record.
 	summary := record.Summary{Count: batch.Count(), MaxTimestamp: batch.MaxTimestamp(), Size: len(batch)}
 	opts.AppendedAt, opts.Origin = log.NowMs(), storage.FromCoordinator
 	appended, err := p.append(log, state, batch, summary, AppendRequest{AwaitCommit: true}, opts)
+	if err == nil && p.groupCommit() {
+		log.RequestFlush()
+	}
 	p.countAppend(summary, len(batch), err)
 	return appended, err
 }
@@ -138,8 +141,10 @@ func (p *Partition) append(log *storage.Log, state *leadership, batch record.Bat
 	switch {
 	case !p.groupCommit():
 		p.advance()
-	case p.awaited() || request.AwaitCommit:
-		log.RequestFlush() // the producer, or a long poll, waits for the disk
+	case request.AwaitCommit:
+		// Manager.AwaitCommit requests the flush, so that the request's other partitions join the same sync.
+	case p.awaited():
+		log.RequestFlush() // a long poll waits for the disk
 	}
 	return Appended{
 		BaseOffset:     info.BaseOffset,
