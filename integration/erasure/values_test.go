@@ -3,6 +3,7 @@
 package erasure
 
 import (
+	"bytes"
 	"encoding/base64"
 	"fmt"
 	"slices"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/integration/testbed"
+	"github.com/firnlog/firn/internal/defect"
 )
 
 func (e *erasing) register(schemas ...sr.Schema) {
@@ -54,6 +56,37 @@ func TestErasureByFieldFindsTheRowsOfAnIDThatTheTableConverts(t *testing.T) {
 			})
 		})
 	}
+}
+
+// eraseDecimal erases by a Connect decimal, of which the person has the given unscaled bytes. also has further lines.
+func eraseDecimal(t *testing.T, precision int, unscaled []byte, also string) {
+	id := base64.StdEncoding.EncodeToString(unscaled)
+	write := connectRecord(fmt.Sprintf(`"type":"bytes","name":"org.apache.kafka.connect.data.Decimal",`+
+		`"parameters":{"scale":"0","connect.decimal.precision":"%d"}`, precision), "%q")
+	onOneNode(t, "schema=connect", func(e *erasing) {
+		r := write(0, person, testbed.ErasedKey)
+		r.Value = bytes.Replace(r.Value, base64.StdEncoding.AppendEncode(nil, []byte{person}), []byte(id), 1)
+		e.send("t", r, write(1, 1, "kept"))
+		e.AwaitRows("web.t", 2)
+		e.eraseThrough(1, "field=payload.id", id+"\n"+also)
+		testbed.ExpectWords(t, e.awaitAll(), `"records":1,`, `"table_rows":1,`)
+	})
+}
+
+func TestErasureByFieldFindsTheRowsOfANegativeDecimal(t *testing.T) {
+	for _, unscaled := range [][]byte{{0x80}, {0xff, 0x7f}} { // -128 and -129
+		eraseDecimal(t, 20, unscaled, "")
+	}
+}
+
+func TestErasureByFieldFindsTheRowsOfADecimalThatTheTableStoresAsText(t *testing.T) {
+	t.Run("by its number", func(t *testing.T) { eraseDecimal(t, 65, []byte{person}, "42") })
+	t.Run("by its base64", func(t *testing.T) {
+		if defect.Expect(t, "a text column does not show that it has decimals", `the marker is in .*\.parquet`) {
+			return
+		}
+		eraseDecimal(t, 65, []byte{person}, "")
+	})
 }
 
 func TestErasureByFieldKeepsTheRowsOfAnIDThatDiffersInATrailingZero(t *testing.T) {

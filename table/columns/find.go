@@ -157,14 +157,23 @@ func (f *Finder) anyIn(p *probe, rows *Rows, cell Cell, test func(term.Value) bo
 	})
 }
 
-// appendUnscaled appends a decimal as Kafka Connect writes it: the bytes of its digits, in base64. It leaves out a
-// negative one, whose base64 can be the digits of another id.
+// appendUnscaled appends a decimal as Kafka Connect writes it: the two's complement of its digits, in base64. It leaves
+// out base64 that has only digits, as that of a negative decimal can, because those are another id.
 func appendUnscaled(dst []any, decimal string) []any {
 	digits, valid := new(big.Int).SetString(strings.Replace(decimal, ".", "", 1), 10)
-	if !valid || digits.Sign() < 0 {
+	if !valid {
 		return dst
 	}
-	return append(dst, base64.StdEncoding.EncodeToString(digits.FillBytes(make([]byte, digits.BitLen()/8+1))))
+	size := digits.BitLen()/8 + 1
+	if digits.Sign() < 0 {
+		size = new(big.Int).Not(digits).BitLen()/8 + 1
+		digits.Add(digits, new(big.Int).Lsh(big.NewInt(1), uint(8*size)))
+	}
+	text := base64.StdEncoding.EncodeToString(digits.FillBytes(make([]byte, size)))
+	if strings.Trim(text, "0123456789") == "" {
+		return dst
+	}
+	return append(dst, text)
 }
 
 // valuesOf returns the values that a record may have had for a cell. A time may have been written as a number.
