@@ -89,6 +89,14 @@ func TestErasureByFieldFindsTheRowsOfADecimalThatTheTableStoresAsText(t *testing
 	})
 }
 
+func TestErasureByFieldNamesTheOtherFieldsThatItMatches(t *testing.T) {
+	onOneNode(t, "", func(e *erasing) {
+		e.register(protobuf("int64 referrer = 2;"), protobuf("int64 customer = 2;"))
+		e.send("t", framed(1, []byte{0, 0x10, person}))
+		e.post(1, view.PathErasureDryRun+"/t?field=customer", "42", 200, `"records":1,`, "also matches the field referrer")
+	})
+}
+
 func TestErasureByFieldKeepsTheRowsOfAnIDThatDiffersInATrailingZero(t *testing.T) {
 	onOneNode(t, "schema=infer", func(e *erasing) {
 		e.send("t", jsonRecord(`{"id":"3.1"}`), jsonRecord(`{"id":"3.10","note":%q}`, testbed.ErasedKey),

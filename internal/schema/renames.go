@@ -1,6 +1,7 @@
 package schema
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
@@ -22,7 +23,8 @@ type Spelling struct {
 	// Packed is true if the field is inside a google.protobuf.Any.
 	Packed bool `json:"-"`
 	// Foreign is true if the path leads through a record type that has never had the name asked for. That is another
-	// type whose field is named like a former one, or the same type after a rename without an alias.
+	// type whose field is named like a former one, or the same type after a rename without an alias. In Protobuf, it is
+	// also true if the field's number has had that name only with another type, or before or after a removal.
 	Foreign bool `json:"-"`
 	// Rivals is true if the same version has another field that has also had the path asked for.
 	Rivals bool `json:"-"`
@@ -70,10 +72,12 @@ type fieldLister func(name string) []namedField
 type namedField struct {
 	name, tag, unset string
 	aliases          []string
-	owners           []string                 // the name and the aliases of its Avro record, without namespaces
-	packed           bool                     // as in Spelling
-	number           protoreflect.FieldNumber // 0 except in Protobuf
-	fields           fieldLister
+	// owners has the name and the aliases of its Avro record, without namespaces, or else the name of its Protobuf
+	// message together with the field's kind.
+	owners []string
+	packed bool                     // as in Spelling
+	number protoreflect.FieldNumber // 0 except in Protobuf
+	fields fieldLister
 }
 
 // route is the beginning of a field's path in one version.
@@ -94,6 +98,7 @@ func followName(routes []route, name string) (next []route) {
 			found[i] = l.add(fields[i])
 		}
 	}
+	markRemovals(routes, fields)
 	holders := map[string][]int{}
 	for _, use := range l.uses {
 		if lineage := l.resolve(use.lineage); !slices.Contains(holders[use.name], lineage) {
@@ -127,6 +132,27 @@ func followName(routes []route, name string) (next []route) {
 		}
 	}
 	return next
+}
+
+// markRemovals gives a Protobuf field another owner if its number returns after a version without it. fields has those
+// of each route.
+func markRemovals(routes []route, fields [][]namedField) {
+	type run struct{ first, last int } // of consecutive versions
+	runs := map[protoreflect.FieldNumber]run{}
+	for i, r := range routes {
+		for j := range fields[i] {
+			field := &fields[i][j]
+			if field.number == 0 {
+				continue
+			}
+			current, known := runs[field.number]
+			if !known || current.last < r.version-1 {
+				current.first = r.version
+			}
+			runs[field.number] = run{current.first, r.version}
+			field.owners[0] += fmt.Sprint(" ", current.first)
+		}
+	}
 }
 
 // lineages numbers the fields of one type through its versions, so that a renamed field keeps its number.
@@ -271,7 +297,7 @@ func fieldsOfMessage(message protoreflect.MessageDescriptor) fieldLister {
 			field := message.Fields().Get(i)
 			fields = append(fields, namedField{
 				name: string(field.Name()), number: field.Number(), unset: unsetText(field),
-				fields: fieldsOfMessage(field.Message()),
+				owners: []string{fmt.Sprint(message.Name(), " ", field.Kind())}, fields: fieldsOfMessage(field.Message()),
 			})
 		}
 		return fields

@@ -134,6 +134,9 @@ func (r *Eraser) noteReach(x *Examined) {
 			miss("deleted records at other offsets, which a search does not find and an undo can bring back", advice)
 		}
 	}
+	if x.List.Terms() != nil {
+		x.noteOtherNames()
+	}
 	if x.List.Terms() == nil || export.Table == "" {
 		return
 	}
@@ -148,6 +151,18 @@ func (r *Eraser) noteReach(x *Examined) {
 	if x.Undecodable == EraseUndecodable {
 		x.Notes = append(slices.Clip(x.Notes), "Table "+export.Table+" also loses its dead letters and raw rows that "+
 			"cannot be decoded, even if the topic no longer has their records.")
+	}
+}
+
+// noteOtherNames shows the renames that a request follows, because a reused Protobuf number can look like one.
+func (x *Examined) noteOtherNames() {
+	for _, s := range x.List.Spellings() {
+		other := term.Term{Path: s.Path}
+		note := "The erasure also matches the field " + other.Field() + ", which the schemas link to one that you have " +
+			"named. Check that it has the same ids."
+		if !slices.Contains(x.List.Terms(), other.String()) && !slices.Contains(x.Notes, note) {
+			x.Notes = append(slices.Clip(x.Notes), note)
+		}
 	}
 }
 

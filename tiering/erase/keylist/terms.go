@@ -321,8 +321,9 @@ func (m *Matcher) otherNames() (others []term.Term, _ error) {
 				return nil, fmt.Errorf("%w: %s is also a name of the field %s. Name only that field, or both", ErrReusedName,
 					asked.Field(), other.Field())
 			case s.Foreign && !c.saved:
-				return nil, fmt.Errorf("%w: %s is linked to the name %s, which another record type has too. Name both if they "+
-					"have the same ids, or else erase by key, header or offset", ErrReusedName, asked.Field(), other.Field())
+				return nil, fmt.Errorf("%w: %s is linked to the name %s, which another record type has too, or whose "+
+					"Protobuf number was reused. Name both if they have the same ids, or else erase by key, header or offset",
+					ErrReusedName, asked.Field(), other.Field())
 			case s.Written:
 				others = append(others, other)
 			}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/firnlog/firn/internal/golden"
 	"github.com/firnlog/firn/internal/schema"
+	"github.com/firnlog/firn/internal/schema/format"
 )
 
 // renaming is a registry in whose second schema the field id is called who.
@@ -110,7 +111,7 @@ func TestAListOfValuesRejectsBadInput(t *testing.T) {
 	}
 }
 
-// history is a registry with one subject of Avro schemas, whose ids are their versions.
+// history is a registry with one subject of Avro or Protobuf schemas, whose ids are their versions.
 type history []string
 
 func (h history) Schema(ctx context.Context, id schema.ID) (schema.Stored, error) {
@@ -126,7 +127,11 @@ func (h history) Versions(context.Context, string) ([]int, error) {
 }
 
 func (h history) Version(_ context.Context, _ string, version int) (schema.Stored, error) {
-	return schema.Stored{ID: int32(version), Text: h[version-1]}, nil
+	stored := schema.Stored{ID: int32(version), Text: h[version-1]}
+	if strings.HasPrefix(stored.Text, "syntax") {
+		stored.Type = format.Protobuf
+	}
+	return stored, nil
 }
 
 func erases(t *testing.T, source history, field, line, value string) (bool, error) {
@@ -170,6 +175,27 @@ func TestARenameInOneRecordTypeDoesNotEraseAnother(t *testing.T) {
 	for _, name := range []string{`"moved.User"`, `"Person","aliases":["User"]`} {
 		source := history{old, record(name, `"who","aliases":["id"]`)}
 		if got, err := erases(t, source, "who", "42", first+"\x54"); !got {
+			t.Errorf("user 42 in %s is kept: %v", source, err)
+		}
+	}
+}
+
+func TestAReusedProtobufNumberDoesNotEraseAnotherField(t *testing.T) {
+	message := func(name, fields string) string { return `syntax = "proto3"; message ` + name + " {" + fields + "}" }
+	const value = "\x00\x00\x00\x00\x01\x00\x08\x2a" // field 1 is 42
+	old, who := message("M", "int64 id = 1;"), message("M", "int64 who = 1;")
+	for name, source := range map[string]history{
+		"after its removal":  {old, message("M", ""), who},
+		"with another type":  {old, message("M", "string who = 1;")},
+		"in another message": {old, message("User", "int64 who = 1;")},
+	} {
+		if got, err := erases(t, source, "who", "42", value); !errors.Is(err, ErrReusedName) {
+			t.Errorf("a number that is reused %s: %t, %v", name, got, err)
+		}
+	}
+	for _, later := range []string{who, message("M", ""), message("N", "int64 who = 1;")} {
+		source := history{old, who, later}
+		if got, err := erases(t, source, "who", "42", value); !got {
 			t.Errorf("user 42 in %s is kept: %v", source, err)
 		}
 	}
