@@ -13,9 +13,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sr"
 
+	"github.com/firnlog/firn"
 	"github.com/firnlog/firn/admin/view"
+	"github.com/firnlog/firn/integration/machine"
 	"github.com/firnlog/firn/integration/testbed"
 	"github.com/firnlog/firn/internal/defect"
+	"github.com/firnlog/firn/internal/feature"
 )
 
 func (e *erasing) register(schemas ...sr.Schema) {
@@ -94,6 +97,33 @@ func TestErasureByFieldNamesTheOtherFieldsThatItMatches(t *testing.T) {
 		e.register(protobuf("int64 referrer = 2;"), protobuf("int64 customer = 2;"))
 		e.send("t", framed(1, []byte{0, 0x10, person}))
 		e.post(1, view.PathErasureDryRun+"/t?field=customer", "42", 200, `"records":1,`, "also matches the field referrer")
+	})
+}
+
+// The node's feature level cannot store an erasure by field, without which the topic must not be served.
+func TestRestoreAddsNoTopicToANodeThatCannotContinueItsErasure(t *testing.T) {
+	onOneNode(t, "", func(e *erasing) {
+		e.sendIn(dialects()["json"], 0, 10)
+		e.ExpectResponse(1, "POST "+view.PathHistory+"/t/seal", 200)
+		e.Sleep(2 * time.Minute)
+		e.eraseThrough(1, "field=customer.id&field=items.owner", "42")
+		lost := e.ClusterID()
+		e.Crash(machine.LoseAllUnsynced, 1)
+		e.Wipe(1)
+		e.Members[1].Settings = append(e.Members[1].Settings, "firn.tier.other.clusters="+lost.Hex())
+		e.BeginAt(feature.Lowest, 1)
+		e.Stop(1)
+		options := firn.RestoreOptions{Cluster: lost, Topics: []string{"t"}}
+		e.RejectsRestore(1, options, "--raise 12")
+		e.Begin(1)
+		if _, added := e.Inspect(1).Image().Topic("t"); added {
+			t.Fatal("the node has the topic without its erasure")
+		}
+		e.RaiseLevel(feature.ErasureTerms)
+		e.Stop(1)
+		e.Restore(1, options)
+		e.Begin(1)
+		testbed.ExpectWords(t, e.awaitAll(), `"records":2,`)
 	})
 }
 

@@ -60,6 +60,7 @@ func (r *restoration) buildOn(ctx context.Context, parts *lifecycle.Parts, files
 		return err
 	}
 	for _, step := range []func() error{
+		func() error { return r.checkErasures(b.Meta.Image()) },
 		func() error { return r.checkOwnBucket(ctx, b) },
 		func() error { return r.claim(ctx) },
 		func() error { return r.recordChoice(ctx) },
