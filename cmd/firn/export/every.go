@@ -33,6 +33,7 @@ func (s *session) exportEvery() error {
 				s.note("failed to remove old plans: %s", cli.ErrorLine(ctx, err))
 			}
 		}
+		first = first && (done == nil || err != nil) // an interrupt after its result is printed does not fail it
 		if first && done == nil || ctx.Err() != nil {
 			return err
 		}
