@@ -59,7 +59,9 @@ func DemoCommand() *cobra.Command {
 			*serving = options.Keep && options.Dir == "" && options.Terminal && *format == cli.FormatText
 		}
 		options.Keep = options.Keep || *serving
-		logger := newLogger(cmd.ErrOrStderr(), *format, slog.LevelWarn)
+		level := new(slog.LevelVar)
+		level.Set(slog.LevelWarn)
+		logger := newLogger(cmd.ErrOrStderr(), *format, level)
 		options.Start, options.Restore = startForDemo(logger, options.Store), restoreForDemo(logger, options.Store)
 		summary, err := demo.Run(cmd.Context(), options)
 		if summary == nil {
@@ -72,7 +74,8 @@ func DemoCommand() *cobra.Command {
 		}
 		switch {
 		case err == nil && *serving:
-			return serveDemo(cmd.Context(), options.Out, logger, summary.Dir, options.Store)
+			return serveDemo(cmd.Context(), options.Out, firn.Dependencies{Logger: logger, LogLevel: level}, summary.Dir,
+				options.Store)
 		case err == nil && *format == cli.FormatText:
 			return summary.WriteNext(options.Out, options.Store)
 		}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
 	"net"
 
 	"github.com/firnlog/firn"
@@ -14,14 +13,14 @@ import (
 
 // serveDemo runs a broker on the demo's data in dir and prints its addresses. It stops the broker when ctx is done or
 // the broker fails.
-func serveDemo(ctx context.Context, out io.Writer, logger *slog.Logger, dir, store string) error {
+func serveDemo(ctx context.Context, out io.Writer, deps firn.Dependencies, dir, store string) error {
 	cfg, err := configForDemo(dir, store,
 		"listeners=PLAINTEXT://"+usualOrFree(ctx, demo.UsualKafka), "firn.http.listener="+usualOrFree(ctx, demo.UsualHTTP),
 		"firn.registry.listener="+usualOrFree(ctx, devAddress(usualRegistryPort)))
 	if err != nil {
 		return err
 	}
-	running, err := startNode(ctx, cfg, firn.Dependencies{Logger: logger})
+	running, err := startNode(ctx, cfg, deps)
 	if err != nil {
 		return fmt.Errorf("start a broker in %s: %w", dir, err)
 	}
