@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"os"
+	"os/signal"
 	"strings"
 	"testing"
 	"time"
@@ -17,7 +19,38 @@ import (
 	"github.com/firnlog/firn/cmd/firn/cli"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+// exampleMode names the variable that makes the test binary act as firn, so that a shell can run the help's examples.
+// With the value "parse", it only checks the command line.
+const exampleMode = "EXAMPLE_MODE"
+
+func TestMain(m *testing.M) {
+	switch os.Getenv(exampleMode) {
+	case "":
+		goleak.VerifyTestMain(m)
+	case "parse":
+		if err := parseOnly(os.Args[1:]); err != nil {
+			fmt.Fprintln(os.Stderr, err)
+			os.Exit(cli.ExitUsage)
+		}
+	default:
+		// Unlike main, this keeps the CPU priority, which a bulk command would lose to other tests.
+		ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
+		status := run(cli.WithProfiles(ctx, cli.UserProfiles()), os.Args[1:], streams{os.Stdin, os.Stdout, os.Stderr})
+		stop()
+		os.Exit(status)
+	}
+}
+
+func parseOnly(args []string) error {
+	cmd, args, err := rootCommand().Find(args)
+	if err != nil {
+		return err
+	}
+	if err := cmd.ParseFlags(args); err != nil {
+		return err
+	}
+	return errors.Join(cmd.ValidateArgs(cmd.Flags().Args()), cmd.ValidateRequiredFlags(), cmd.ValidateFlagGroups())
+}
 
 // outcome is what one command line printed and returned.
 type outcome struct {

@@ -37,7 +37,8 @@ func rootCommand() *cobra.Command {
 		Use:   "firn",
 		Short: "A Kafka-compatible log service with tiered storage",
 		Long: "firn is a Kafka-compatible log service with tiered storage: it keeps older log segments in object\n" +
-			"storage. `firn demo` shows it at work, and `firn serve` runs a node on 127.0.0.1:9092.\n\n" +
+			"storage. `firn demo` shows it at work, and `firn serve` runs a node on 127.0.0.1:9092.\n" +
+			"The commands' examples use the topic flights, which `firn demo --keep` serves.\n\n" +
 			"Results go to stdout. An error is one line on stderr. Exit status:\n" +
 			"  0  success\n" +
 			"  1  the command failed, or was interrupted before it finished\n" +

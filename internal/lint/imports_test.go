@@ -383,8 +383,9 @@ var imports = []importRow{
 		packages: "cmd/firn",
 		may:      "cmd/firn/...",
 		// Its tests give whole command lines and judge what these leave on the disk and in the bucket.
-		testsMay: ". admin/view broker/record cluster/registration metastore/command tiering/manifest tiering/segment",
-		never:    pebbleAndRaft + " " + buckets,
+		testsMay: ". admin/view broker/record cluster/registration metastore/command tiering/manifest tiering/segment " +
+			"table/catalog/catalogtest",
+		never: pebbleAndRaft + " " + buckets,
 	},
 	{
 		packages: "integration/bench", // which writes metadata that no request makes

@@ -67,9 +67,9 @@ func addCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "add USER…",
 		Short: "Allow or deny operations on resources",
-		Example: "  firn acl add alice --producer --topic orders\n" +
-			"  firn acl add bob --consumer --prefix --topic shop. --group billing\n" +
-			"  firn acl add '*' --deny --operation delete --topic orders",
+		Example: "  firn acl add alice --producer --topic flights\n" +
+			"  firn acl add bob --consumer --prefix --topic flights --group billing\n" +
+			"  firn acl add '*' --deny --operation delete --topic flights",
 		Args: cli.Takes(cobra.MinimumNArgs(1)),
 	}
 	selected, brokers := addRuleFlags(cmd), cli.AddBrokerFlag(cmd)
@@ -119,7 +119,7 @@ func removeCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "remove USER…", Aliases: []string{"delete"},
 		Short:   "Remove the ACLs that `add` creates with the same flags, or all ACLs of users",
-		Example: "  firn acl remove alice --producer --topic orders\n  firn acl remove bob --all",
+		Example: "  firn acl remove alice --producer --topic flights\n  firn acl remove bob --all",
 		Args:    cli.Takes(cobra.MinimumNArgs(1)),
 	}
 	all := cmd.Flags().Bool("all", false, "remove all ACLs that name these users, including deny rules")

@@ -51,8 +51,8 @@ func checkCommand() *cobra.Command {
 		Long: "Evaluate the cluster's ACLs and the settings of one broker as the authorizer does. The exit status\n" +
 			"is 0 if everything is allowed, and 4 otherwise. Requires the describe and describe-configs\n" +
 			"permissions on the cluster.",
-		Example: "  firn acl check alice --operation write --topic orders\n" +
-			"  firn acl check bob --consumer --topic orders --group billing --host 10.0.0.7",
+		Example: "  firn acl check alice --operation write --topic flights\n" +
+			"  firn acl check bob --consumer --topic flights --group billing --host 10.0.0.7",
 		Args: cli.Takes(cobra.ExactArgs(1)),
 	}
 	host := cmd.Flags().String("host", "",

@@ -40,9 +40,8 @@ func consumeCommand() *cobra.Command {
 		Long: "Read a topic as fast as possible without a group, and measure throughput, including the time to\n" +
 			"connect. The command reads from -o to the end offsets that the partitions have when it starts.\n" +
 			"Records are decoded and discarded.",
-		Example: "  firn bench produce --keep && firn topic list firn-bench-\n" +
-			"  firn bench consume flights --clients 4\n" +
-			"  firn bench consume flights -o @-1h -n 1000000 -f json",
+		Example: "  firn bench consume flights\n" +
+			"  firn bench consume flights -o @2013-01-15 -n 10000 -f json",
 		Args: cli.Takes(cobra.ExactArgs(1)),
 	}
 	brokers := cli.AddBrokerFlag(cmd)

@@ -39,7 +39,7 @@ func configCommand() *cobra.Command {
 			"If a change shortens the retention of topics, the command says on stderr how many records they lose.\n" +
 			"Use --dry-run to see that first.\n\n" + cli.UnitsHelp,
 		Example: "  firn broker config -c log.retention.ms=30d\n" +
-			"  firn broker config 2 --delete log.cleaner.threads\n  firn broker config 2 --all",
+			"  firn broker config 1 --delete log.cleaner.threads\n  firn broker config 1 --all",
 		Args: cli.Takes(cobra.MaximumNArgs(1)),
 	}
 	brokers, server := cli.AddBrokerFlag(cmd), cli.AddHTTPFlag(cmd)

@@ -33,7 +33,7 @@ func electCommand() *cobra.Command {
 			"this applies to all partitions. The output lists those that needed an election.\n\n" +
 			"With --unclean, partitions without a leader get one that is not in sync. The records that it lacks\n" +
 			"are lost, so read the advice of `firn cluster health` first. Name the topics, or add --all.",
-		Example: "  firn cluster elect-leaders\n  firn cluster elect-leaders orders:0,3 --unclean",
+		Example: "  firn cluster elect-leaders\n  firn cluster elect-leaders flights:0 --unclean",
 	}
 	brokers := cli.AddBrokerFlag(cmd)
 	unclean := cmd.Flags().Bool("unclean", false, "elect out-of-sync replicas for partitions without a leader")

@@ -92,11 +92,12 @@ func Command() *cobra.Command {
 			"  firn consume flights -f json --filter-key ^N14\n" +
 			"  firn consume flights --where 'from == \"JFK\" && departure_delay_min > 60' --count\n" +
 			"  firn consume flights --key N14228 --fields record.time,from,to -f csv\n" +
-			"  firn consume orders payments --where 'customer_id == 42' --in-order\n" +
-			"  firn consume orders --decode | jq .total\n" +
-			"  firn consume flights weather --group billing --follow\n" +
-			"  firn consume jobs --share workers --follow\n" +
-			"  firn consume flights --from-bucket s3://bucket/prefix --resume flights.json -f json >>flights.jsonl",
+			"  firn consume -r '^flights' --where 'carrier == \"HA\"' --in-order\n" +
+			"  firn consume flights --decode >values.jsonl     # JSON, also from Avro or Protobuf\n" +
+			"  firn consume flights --group billing --follow\n" +
+			"  firn group config workers -c share.auto.offset.reset=earliest\n" +
+			"  firn consume flights --share workers -n 5\n" +
+			"  firn consume flights --from-bucket --resume flights.json -f json >>flights.jsonl",
 		Args: cli.Takes(cobra.MinimumNArgs(1)),
 	}
 	brokers := cli.AddBrokerFlag(cmd)

@@ -36,7 +36,7 @@ func Command() *cobra.Command {
 			"The command finds the brokers' HTTP listeners itself. Give those of dedicated controllers, and of nodes\n" +
 			"that are still starting, with --node-http. If anything is missing, the command writes the rest, lists\n" +
 			"what is missing, and exits with status 3.",
-		Example: "  firn diagnose -b broker-1:9092,broker-2:9092 -o report.zip",
+		Example: "  firn diagnose -o report.zip",
 		Args:    cli.Takes(cobra.NoArgs),
 	}
 	c := &collector{server: cli.AddHTTPFlag(cmd), brokers: cli.AddBrokerFlag(cmd)}

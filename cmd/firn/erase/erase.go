@@ -46,8 +46,9 @@ func Command() *cobra.Command {
 			"record matches.\n\n" +
 			"--values first reads the topics, and --offsets the partitions of a compacted topic. If the order is\n" +
 			"refused for one topic, nothing is erased from any.",
-		Example: "  firn erase orders --keys customers.txt --dry-run\n" +
-			"  firn erase orders payments --field customer.id --field customer_id --values people.txt --wait",
+		Example: "  echo N14228 >aircraft.txt\n" +
+			"  firn erase flights --keys aircraft.txt --dry-run\n" +
+			"  firn erase flights --field tail --values aircraft.txt --wait    # takes over 15 minutes",
 		Args: cli.Takes(cobra.MinimumNArgs(1)),
 	}
 	f, set := &flags{server: cli.AddHTTPFlag(cmd)}, cmd.Flags()

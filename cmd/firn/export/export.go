@@ -38,8 +38,8 @@ func Command() *cobra.Command {
 		Example: "  firn export flights --to out\n" +
 			"  firn export flights --to s3://lake/flights --schema infer --partition-by day\n" +
 			"  firn export flights --to lake/flights --iceberg --schema infer --every 1m\n" +
-			"  firn export sales --to lake/sales --iceberg --schema registry\n" +
-			"  firn export db.public.orders --to lake/orders --iceberg --schema connect --mode debezium\n" +
+			"  firn export orders --to lake/orders --iceberg --schema registry\n" +
+			"  firn export db.public.users --to lake/users --iceberg --schema connect --mode debezium\n" +
 			"  firn export flights --catalog http://localhost:8181 --table web.flights",
 		Args: cli.Takes(cobra.ExactArgs(1)),
 	}

@@ -17,7 +17,7 @@ func planCommand() *cobra.Command {
 		Short: "Divide an export into splits for other processes to write",
 		Long: "Write an export plan to the destination, and print it. `firn export run` writes a split, and\n" +
 			"`firn export commit` completes the plan. Until then, this command prints the same plan again.",
-		Example: "  firn export plan flights --to s3://lake/flights >plan.json",
+		Example: "  firn export plan flights --to out >plan.json",
 		Args:    cli.Takes(cobra.ExactArgs(1)),
 	}
 	f := newFlags(cmd)

@@ -28,8 +28,9 @@ func runCommand() *cobra.Command {
 		Long: "Write the files of one split, or of a range of splits. It is safe to repeat, on any machine, and to run\n" +
 			"twice concurrently. It reads only its own part of the plan, and renews the plan's pin. Dead letters and\n" +
 			"gaps do not affect the exit status: `firn export commit` reports them.\n\n" + planHelp,
-		Example: "  firn export run plan.json --split 17\n" +
-			"  firn export run plan.json --splits 100:200",
+		Example: "  firn export plan flights --to out --split-size 1MiB >plan.json\n" +
+			"  firn export run plan.json --split 0\n" +
+			"  firn export run plan.json --splits 1:",
 		Args: cli.Takes(cobra.ExactArgs(1)),
 	}
 	f := newFlags(cmd)
@@ -115,8 +116,10 @@ func commitCommand() *cobra.Command {
 			"objects.\n" +
 			"The exit status is 3 if the plan has dead letters or gaps, or if values of a declared schema are not in their " +
 			"columns.\n\n" + planHelp,
-		Example: "  firn export commit plan.json",
-		Args:    cli.Takes(cobra.ExactArgs(1)),
+		Example: "  firn export plan flights --to out >plan.json\n" +
+			"  firn export run plan.json --splits 0:\n" +
+			"  firn export commit plan.json",
+		Args: cli.Takes(cobra.ExactArgs(1)),
 	}
 	f := newFlags(cmd)
 	f.addScratchFlag() // maintenance rewrites files

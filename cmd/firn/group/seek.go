@@ -46,8 +46,8 @@ func seekCommand() *cobra.Command {
 			"other group has one).\n\n" +
 			"The group must have no members: they would continue from their own positions and overwrite the new\n" +
 			"offsets. A share group also forgets its deliveries and acknowledgements in those partitions.",
-		Example: "  firn group seek billing --to start\n" +
-			"  firn group seek billing payments:0,3 --to @2013-01-13 --execute\n" +
+		Example: "  firn group seek billing flights:0 --to @2013-01-13 --execute\n" +
+			"  firn group seek billing --to start\n" +
 			"  firn group seek billing --shift -100 --execute\n" +
 			"  firn group seek billing-canary --to-group billing --execute\n" +
 			"  firn group seek workers --share --to-group billing --execute",

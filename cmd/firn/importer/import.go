@@ -85,11 +85,13 @@ func Command() *cobra.Command {
 			"A file that has grown continues, and one with another first row is new. If imported rows have changed,\n" +
 			"the command stops and names the choices. Imports from standard input or a pipe cannot resume.\n\n" +
 			"Invalid rows go to FILE.rejected with the reason, and the exit status is 3.",
-		Example: "  firn import flights flights.csv.gz --create --key tail --time time\n" +
-			"  firn import sales sales.csv --encoding latin1 --decimal comma --time day --time-format '%d/%m/%Y'\n" +
-			"  firn import orders orders.parquet --schema orders-value --key id\n" +
-			"  firn import orders 's3://archive/topics/orders/' --create --dry-run\n" +
-			"  firn import copy out/ --create                # files of firn export",
+		Example: "  firn consume flights --fields time,tail,from,to -f csv >routes.csv\n" +
+			"  firn import routes routes.csv --create --key tail --time time\n" +
+			"  firn export flights --to out\n" +
+			"  firn import copy out/ --create\n" +
+			"  firn import sales sales.csv --create --encoding latin1 --decimal comma --time day --time-format '%d/%m/%Y'\n" +
+			"  firn import orders orders.jsonl --create --schema orders-value --key id\n" +
+			"  firn import archived 's3://archive/topics/flights/' --create --dry-run",
 		Args: cli.Takes(cobra.MinimumNArgs(2)),
 	}
 	brokers := cli.AddBrokerFlag(cmd)

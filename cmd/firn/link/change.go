@@ -33,7 +33,7 @@ func resumeCommand() *cobra.Command {
 		Long: "Resume copying paused or stopped topics. A promoted topic becomes a copy again if you name it, or if\n" +
 			"all topics are promoted. If records were written to it here, the command lists them and changes\n" +
 			"nothing, unless you add --discard. A topic that was deleted here is copied again if you name it.",
-		Example: "  firn link resume old\n  firn link resume old orders --copy-anew",
+		Example: "  firn link resume old\n  firn link resume old flights --copy-anew",
 	}
 	var request view.LinkChange
 	cmd.Flags().BoolVar(&request.CopyAnew, "copy-anew", false, "delete the copy, and copy the source from its start")

@@ -20,7 +20,7 @@ func createCommand() *cobra.Command {
 		Long: "Start copying the topics and groups of another cluster, including those created later. Consumers can\n" +
 			"read a linked topic and commit at once. Producers wait until it is promoted.\n\n" + patternHelp,
 		Example: "  firn link create old --from kafka:9092\n" +
-			"  firn link create archive --from kafka:9092 --topics 'orders,payments.*' --keep --rate 50MB",
+			"  firn link create archive --from kafka:9092 --topics 'flights,weather.*' --keep --rate 50MB",
 	}
 	server, options := cli.AddHTTPFlag(cmd), addOptionFlags(cmd)
 	dryRun := cmd.Flags().Bool("dry-run", false, "create nothing, and print the result of firn link check")

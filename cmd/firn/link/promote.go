@@ -22,7 +22,7 @@ func promoteCommand() *cobra.Command {
 			"If the source is lost, --now opens the topics as they are, ends their open transactions, and lists\n" +
 			"the records that are known to be missing. Processing is then at least once: groups continue at the\n" +
 			"last offsets whose output was copied, and repeat later input.",
-		Example: "  firn link promote old\n  firn link promote old orders payments --timeout 5m\n" +
+		Example: "  firn link promote old\n  firn link promote old flights --timeout 5m\n" +
 			"  firn link promote old --now",
 		Args: takesName(cobra.MinimumNArgs(1)),
 	}

@@ -26,7 +26,7 @@ func dumpCommand() *cobra.Command {
 			"checkpoint (.ckpt, .shard). For a restore point or a backup object, it lists the partitions and offsets.\n\n" +
 			objectURLHelp,
 		Example: "  firn log dump firn-data/log/flights-0\n" +
-			"  firn log dump --records 00000000000000000000.log -f json\n" +
+			"  firn log dump --records firn-data/log/flights-0 -f json\n" +
 			"  firn log dump 's3://bucket/prefix/00112233445566778899aabbccddeeff/meta/ckpt/?region=eu-central-1'",
 		Args: cli.Takes(cobra.ExactArgs(1)),
 	}

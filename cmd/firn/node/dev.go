@@ -45,7 +45,7 @@ func DevCommand() *cobra.Command {
 			"registered and encodes the values, and TOPIC-key.* the keys. Topics that exist are not changed.",
 		Example: "  firn dev\n" +
 			"  firn dev --seed testdata/topics\n" +
-			"  firn dev --brokers 1 --data-dir /tmp/one\n" +
+			"  firn dev --brokers 1 --data-dir one-broker\n" +
 			"  firn dev --port 19092 --http-port 19644 --set num.partitions=6",
 		Args: cli.Takes(cobra.NoArgs),
 	}

@@ -70,7 +70,7 @@ func RestoreCommand() *cobra.Command {
 			"process those records again.",
 		Example: "  firn restore --store 's3://bucket/prefix' --dry-run\n" +
 			"  firn restore --store 's3://bucket/prefix' --data-dir /var/lib/firn\n" +
-			"  firn restore --store 's3://bucket/prefix' --data-dir /var/lib/firn --topic events",
+			"  firn restore --store 's3://bucket/prefix' --data-dir /var/lib/firn --topic flights",
 		Args: cli.Takes(cobra.NoArgs),
 	}
 	flags := restoreFlags{node: addNodeFlags(cmd)}

@@ -73,14 +73,16 @@ func Command() *cobra.Command {
 			"{hex8}, {byte}, {3} and so on; keys and values may be %v{hex}, {base64}, {json}, {re#…#}. A field\n" +
 			"without a size ends at the text that follows it. A field without a verb is null. An empty field is\n" +
 			"not null unless you use -Z or --null-key.",
-		Example: "  echo hello | firn produce greetings\n" +
-			"  printf 'a:1\\nb:2\\n' | firn produce pairs -K :\n" +
-			"  echo | firn produce pairs -k a -Z             # a tombstone\n" +
+		Example: "  firn topic create notes && echo hello | firn produce notes\n" +
+			"  printf 'a:1\\nb:2\\n' | firn produce notes -K :\n" +
+			"  echo | firn produce notes -k a -Z             # a tombstone\n" +
+			"  firn produce notes -f raw -i photo.jpg --sync\n" +
+			"  firn consume flights -n 5 -f '%K{big32}%k%V{big32}%v' >dump.bin\n" +
+			"  firn produce notes -f '%K{big32}%k%V{big32}%v' -i dump.bin\n" +
+			"  firn topic create copy -c retention.ms=-1\n" +
+			"  firn consume flights -f json | firn produce copy -f json\n" +
 			"  firn produce orders --schema orders-value -i orders.jsonl\n" +
-			"  firn produce blobs -f raw -i photo.jpg --sync\n" +
-			"  firn produce framed -f '%K{big32}%k%V{big32}%v' -i dump.bin\n" +
-			"  firn consume from -f json | firn produce to -f json\n" +
-			"  firn consume -r . -f json | firn produce -f json -b other:9092",
+			"  firn consume -r '^flights' -f json | firn produce -f json -b other:9092",
 		Args: cli.Takes(cobra.MaximumNArgs(1)),
 	}
 	brokers := cli.AddBrokerFlag(cmd)

@@ -31,7 +31,7 @@ func cancelCommand() *cobra.Command {
 		Long: "Cancel all reassignments in progress, or those of the given partitions, and remove their throttle.\n" +
 			"The partitions keep their original replicas, and data copied so far is deleted. Completed\n" +
 			"reassignments are not reverted. A command that is executing the reassignments stops.",
-		Example: "  firn reassign cancel\n  firn reassign cancel orders:0,1",
+		Example: "  firn reassign cancel\n  firn reassign cancel flights:0",
 	}
 	brokers := cli.AddBrokerFlag(cmd)
 	cmd.ValidArgsFunction = cli.CompleteTopics(brokers, 0)

@@ -152,7 +152,7 @@ func planCommand() *cobra.Command {
 			"across brokers, while copying as little as possible. For a tiered partition, only data that is not\n" +
 			"in the bucket is copied. If you name topics, only they are reassigned and balanced. Nothing is\n" +
 			"changed.",
-		Example: "  firn reassign plan\n  firn reassign plan orders --replicas 3 -o plan.json --rollback back.json",
+		Example: "  firn reassign plan\n  firn reassign plan flights --replicas 3 -o plan.json --rollback back.json",
 	}
 	r := addRequest(cmd)
 	output := cmd.Flags().StringP("output", "o", "",

@@ -70,12 +70,12 @@ func Command() *cobra.Command {
 			"cannot decode, and before its first write if no record has a field.\n\n" +
 			"Before the first write, the command checks the target's partitions, retention and schema ids. If the\n" +
 			"target has another schema registry, --copy-schemas registers the schemas there and translates the ids.",
-		Example: "  firn replay orders --to orders-fixed --since 2026-12-29T14:00Z --until 1h --rate 500\n" +
-			"  firn replay orders --to orders-rerun --since 2026-01-01 --pace-group revenue --lead 5m\n" +
-			"  firn replay orders payments --to '%t-rerun' --pace-group joiner --lead 1h\n" +
-			"  firn replay orders --to orders --to-brokers staging:9092 --key 4711 --from-bucket\n" +
-			"  firn replay orders --to retries --where 'status == \"failed\" && amount > 100'\n" +
-			"  firn replay orders --to copy --create --filter-header type=refund --dry-run",
+		Example: "  firn replay flights --to one-day --create --since 2013-01-13 --until 24h --rate 500\n" +
+			"  firn replay flights --to flights-late --create --where 'from == \"JFK\" && departure_delay_min > 60'\n" +
+			"  firn replay flights flights-late --to '%t-rerun' --create --in-order\n" +
+			"  firn replay flights --to copy --create --filter-key '^N14' --dry-run\n" +
+			"  firn replay flights --to paced --create --since 2013-01-31 --pace-group delays --lead 1h\n" +
+			"  firn replay flights --to flights --to-brokers staging:9092 --create --key N14228 --from-bucket",
 		Args: cli.Takes(cobra.MinimumNArgs(1)),
 	}
 	r := &request{cmd: cmd, from: reader.NewSourceFlags(cmd), cluster: cli.AddTargetFlags(cmd)}

@@ -34,7 +34,7 @@ func deleteCommand() *cobra.Command {
 		Short: "Delete a subject or one of its versions",
 		Long: "Soft-delete all versions of a subject, or one. Records that use them can still be decoded. A second\n" +
 			"deletion with --permanent removes them, which makes those records unreadable and cannot be undone.",
-		Example: "  firn schema delete orders-value:3\n  firn schema delete orders-value",
+		Example: "  firn schema delete orders-value:1\n  firn schema delete orders-value",
 		Args:    cli.Takes(cobra.ExactArgs(1)),
 	}
 	permanent := cmd.Flags().Bool("permanent", false, "remove what is already soft-deleted")

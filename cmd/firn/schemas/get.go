@@ -28,8 +28,8 @@ func getCommand() *cobra.Command {
 		Short: "Print a schema by subject, id or GUID",
 		Long: "Print the latest version of a subject, another version even if it is soft-deleted, or the schema with\n" +
 			"an id. The text is the schema alone, so that it can be saved to a file. JSON adds its id and references.",
-		Example: "  firn schema get orders-value >order.avsc\n  firn schema get orders-value:2 -f json\n" +
-			"  firn schema get --id 7",
+		Example: "  firn schema get orders-value >order.avsc\n  firn schema get orders-value:1 -f json\n" +
+			"  firn schema get --id 1",
 		Args: cli.Takes(cobra.MaximumNArgs(1)),
 	}
 	idText := cmd.Flags().String("id", "", "the schema's id or GUID, in place of a subject")

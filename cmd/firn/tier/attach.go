@@ -26,7 +26,7 @@ func attachCommand() *cobra.Command {
 			"the same cluster again replaces its URL and --topics.\n\n" +
 			"It requires Alter on the cluster.",
 		Example: "  firn tier attach s3://bucket/prefix\n" +
-			"  firn tier attach s3://bucket/prefix --topics 'orders|payments.*' --prefix eu.",
+			"  firn tier attach s3://bucket/prefix --topics 'flights|weather.*' --prefix eu.",
 		Args: cli.Takes(cobra.ExactArgs(1)),
 	}
 	var request view.NewAttachment

@@ -22,8 +22,10 @@ func dropCommand() *cobra.Command {
 		Long: "Delete and list the oldest records of a topic with remote.storage.enable=false, also of a compacted one:\n" +
 			"those that are only in the bucket, and those that a replica lacks if min.insync.replicas forbids\n" +
 			"re-replicating it. They are hidden first, like other deleted records.",
-		Example: "  firn tier drop events --dry-run",
-		Args:    cli.Takes(cobra.ExactArgs(1)),
+		Example: "  firn topic alter flights -c remote.storage.enable=false -c remote.log.delete.on.disable=true \\\n" +
+			"    -c local.retention.ms=-2\n" +
+			"  firn tier drop flights --dry-run",
+		Args: cli.Takes(cobra.ExactArgs(1)),
 	}
 	server := cli.AddHTTPFlag(cmd)
 	dryRun := cmd.Flags().Bool("dry-run", false, "only list the records")

@@ -37,7 +37,7 @@ func uploadCommand() *cobra.Command {
 		Long: "Seal the active segments of tiered topics, and wait until the bucket has all records that were\n" +
 			"committed when the command started. An open transaction delays the upload of its segment, and so do\n" +
 			"remote.copy.lag.ms and remote.copy.lag.bytes. Uploads continue if the command ends early.",
-		Example: "  firn tier upload orders payments",
+		Example: "  firn tier upload flights",
 		Args:    cli.Takes(cobra.MinimumNArgs(1)),
 	}
 	server := cli.AddHTTPFlag(cmd)

@@ -31,7 +31,7 @@ func alterCommand() *cobra.Command {
 			"how to keep them or bring them back.\n" +
 			"With -c cleanup.policy=compact, the command warns if it finds records without keys, because\n" +
 			"compaction removes them. Use --dry-run to see the warnings before you change the topic.\n\n" + cli.UnitsHelp,
-		Example: "  firn topic alter flights -c retention.ms=7y --delete max.message.bytes",
+		Example: "  firn topic alter flights -c retention.ms=30y --delete max.message.bytes",
 		Args:    cli.Takes(cobra.MinimumNArgs(1)),
 	}
 	brokers, server := cli.AddBrokerFlag(cmd), cli.AddHTTPFlag(cmd)

@@ -55,7 +55,7 @@ func createCommand() *cobra.Command {
 			"retention.ms=-1 to keep records forever.\n\n" +
 			"On three or more brokers, a topic gets three replicas by default, and stays available when one\n" +
 			"broker fails.\n\n" + cli.UnitsHelp,
-		Example: "  firn topic create flights -p 4 -c remote.storage.enable=true -c retention.ms=-1\n" +
+		Example: "  firn topic create weather -p 4 -c remote.storage.enable=true -c retention.ms=-1\n" +
 			"  firn topic create orders -p 6\n" +
 			"  firn topic create payments --replica-assignment 1:2,2:3,3:1",
 		Args: cli.Takes(cobra.MinimumNArgs(1)),

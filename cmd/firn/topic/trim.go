@@ -45,8 +45,9 @@ func trimCommand() *cobra.Command {
 			"With a time, each partition then starts at its first record of that time or later. Older records\n" +
 			"that arrived after that one stay. With -N, the command reads and keeps the last N records of each\n" +
 			"partition, however many offsets they span.",
-		Example: "  firn topic trim orders --before @2026-01-01 --dry-run\n" +
-			"  firn topic trim orders -p 0 --before 4711\n  firn topic trim orders --before end",
+		Example: "  firn topic trim flights --before @2013-01-15 --dry-run\n" +
+			"  firn topic trim flights -p 0 --before 4711\n" +
+			"  firn topic trim flights --before end",
 		Args: cli.Takes(cobra.ExactArgs(1)),
 	}
 	brokers := cli.AddBrokerFlag(cmd)

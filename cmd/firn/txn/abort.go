@@ -42,7 +42,7 @@ func abortCommand() *cobra.Command {
 			"consumers forever, and has no transactional id. To abort it, specify the partition and the first\n" +
 			"offset of the transaction, which is the partition's last stable offset.",
 		Example: "  firn txn abort billing-7\n" +
-			"  firn txn abort --partition payments:3 --start-offset 41200",
+			"  firn txn abort --partition flights:0 --start-offset 41200",
 	}
 	brokers := cli.AddBrokerFlag(cmd)
 	cmd.Flags().StringVar(&request.partition, "partition", "", "TOPIC:PARTITION with a hanging transaction")

@@ -64,8 +64,9 @@ func recordsCommand() *cobra.Command {
 		Short: "Bring back records that retention or DeleteRecords removed",
 		Long: "Bring back the hidden records of a topic. The command fails if retention would hide them again:\n" +
 			"change it with -c. Committed offsets do not move; the output lists the groups that are past the records.",
-		Example: "  firn undo records orders -c retention.ms=-1",
-		Args:    cli.Takes(cobra.ExactArgs(1)),
+		Example: "  firn topic trim flights --before @2013-01-15\n" +
+			"  firn undo records flights -c retention.ms=-1",
+		Args: cli.Takes(cobra.ExactArgs(1)),
 	}
 	server := cli.AddHTTPFlag(cmd)
 	settings := cmd.Flags().StringArrayP("config", "c", nil, "topic setting to change first, as `KEY=VALUE`; repeatable")
