@@ -27,6 +27,17 @@ type found struct {
 	keys      [len(stages)][]string
 	collected []command.CollectedObject // the garbage entries to remove from the metadata afterwards
 	uploads   []kafka.UUID              // ids of the expired upload reservations that the listing searched for
+	// expired has the offsets in which segments were found by listing, under the prefixes of clusters. A segment that is
+	// missing from the bucket is not among keys, but may have an index.
+	expired  offsets
+	clusters []kafka.UUID
+}
+
+// offsets is the range [from, to).
+type offsets struct{ from, to int64 }
+
+func (r offsets) contains(key segment.Key) bool {
+	return r.from <= key.BaseOffset && key.EndOffset <= r.to
 }
 
 // deleteFound deletes the given garbage. It combines partitions into batches, to save delete requests and metadata
@@ -76,22 +87,21 @@ func (c *Collector) deleteBatch(ctx context.Context, batch []found) error {
 }
 
 func (c *Collector) deleteTogether(ctx context.Context, batch []found) error {
+	// Delete the indexes first, because a retry may find them only through their segments.
+	indexes, err := c.findIndexes(ctx, batch)
+	if err == nil {
+		err = c.deleteAll(ctx, indexes)
+	}
+	if err != nil {
+		return err
+	}
 	for stage := range stages {
 		var keys []string
 		for _, f := range batch {
 			keys = append(keys, f.keys[stage]...)
 		}
-		indexes, err := c.findIndexes(ctx, keys)
-		if err != nil {
+		if err := c.deleteAll(ctx, keys); err != nil {
 			return err
-		}
-		// Delete the indexes first, because a retry finds them only through their segments.
-		for _, keys := range [][]string{indexes, keys} {
-			for some := range slices.Chunk(keys, maxBatch) {
-				if err := c.delete(ctx, some); err != nil {
-					return err
-				}
-			}
 		}
 	}
 	var collected []command.CollectedObject
@@ -103,6 +113,15 @@ func (c *Collector) deleteTogether(ctx context.Context, batch []found) error {
 	}
 	for some := range slices.Chunk(collected, maxBatch) {
 		if err := c.forget(ctx, command.Collected{Objects: some}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (c *Collector) deleteAll(ctx context.Context, keys []string) error {
+	for some := range slices.Chunk(keys, maxBatch) {
+		if err := c.delete(ctx, some); err != nil {
 			return err
 		}
 	}

@@ -214,6 +214,7 @@ func (c *Collector) listExpired(ctx context.Context, piece expiredRange) (listed
 		clusters = []kafka.UUID{c.options.ClusterID}
 	}
 	from, to := rangeOf(piece.Garbage)
+	listed.expired, listed.clusters = offsets{from, to}, clusters
 	start := c.logStart(piece.Partition)
 	for stage, kind := range kinds {
 		visit := func(object objectstore.ObjectInfo) error {

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/firnlog/firn/internal/breakage"
+	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/limit"
 	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/image"
@@ -32,31 +33,60 @@ func (c *Collector) Apply(img *image.Image, delta image.Delta) {
 type indexSearch struct {
 	prefix   string
 	segments map[segment.Key]bool
+	expired  []offsets
 	from, to int64 // the lowest and highest base offset
 	probe    bool  // the topic does not have firn.index now
 
-	found []string
-	empty bool // the prefix has no objects; only a probe sets it
+	found  []string
+	others []segment.Key // not in segments, but within expired: missing from the bucket, or uploaded again
+	empty  bool          // the prefix has no objects; only a probe sets it
 }
 
-// findIndexes returns the keys of the existing indexes of the given objects.
-func (c *Collector) findIndexes(ctx context.Context, keys []string) (indexes []string, err error) {
+// findIndexes returns the keys of the existing indexes of the given garbage.
+func (c *Collector) findIndexes(ctx context.Context, batch []found) (indexes []string, err error) {
 	window := limit.Window[*indexSearch]{Items: objectstore.MaxRequests}
-	for search, err := range limit.Ordered(ctx, window, limit.Each(c.indexSearches(keys)), c.listIndexes) {
+	for search, err := range limit.Ordered(ctx, window, limit.Each(c.indexSearches(batch)), c.listIndexes) {
+		var orphans []string
+		if err == nil {
+			orphans, err = c.orphansAmong(ctx, search.others)
+		}
 		if err != nil {
 			return nil, fmt.Errorf("find the indexes of deleted segments: %w", err)
 		}
-		if indexes = append(indexes, search.found...); search.empty {
+		if indexes = append(append(indexes, search.found...), orphans...); search.empty {
 			c.unindexed[search.prefix] = true
 		}
 	}
 	return indexes, nil
 }
 
+// orphansAmong takes segments of one partition's expired ranges, and returns the indexes of those that are garbage, by
+// the rule of deleteExpired.
+func (c *Collector) orphansAmong(ctx context.Context, keys []segment.Key) (indexes []string, err error) {
+	if len(keys) == 0 {
+		return nil, nil
+	}
+	var above []segment.Key
+	tp := keys[0].Partition
+	start := c.logStart(tp)
+	for _, key := range keys {
+		if key.EndOffset <= start {
+			indexes = append(indexes, key.IndexKey())
+		} else {
+			above = append(above, key)
+		}
+	}
+	garbage, err := c.filterUnreferenced(ctx, tp, above)
+	for _, key := range garbage {
+		indexes = append(indexes, key.IndexKey())
+	}
+	return indexes, err
+}
+
 // maxUnindexed limits the remembered prefixes to about 20 MB, because those of deleted topics are never removed.
 const maxUnindexed = 200_000
 
-func (c *Collector) indexSearches(keys []string) (searches []*indexSearch) {
+func (c *Collector) indexSearches(batch []found) (searches []*indexSearch) {
 	if c.indexingBegun.Swap(false) || len(c.unindexed) > maxUnindexed {
 		clear(c.unindexed)
 	}
@@ -64,24 +94,31 @@ func (c *Collector) indexSearches(keys []string) (searches []*indexSearch) {
 	if breakage.GCKeepsIndexes {
 		return nil
 	}
-	for _, name := range keys {
-		key, err := segment.ParseKey(name)
-		if err != nil || key.Kind != segment.KindSegment {
-			continue
-		}
-		topic, _ := img.TopicInfoByID(key.Partition.ID)
-		prefix, probe := segment.IndexPrefix(key.ClusterID, key.Partition), topic.Configs[settings.Index] == ""
-		if probe && c.unindexed[prefix] {
-			continue
-		}
+	// covering returns the search of a prefix, extended to the base offsets from first to last.
+	covering := func(cluster kafka.UUID, tp kafka.TopicIDPartition, first, last int64) *indexSearch {
+		prefix := segment.IndexPrefix(cluster, tp)
 		search := byPrefix[prefix]
 		if search == nil {
-			search = &indexSearch{prefix: prefix, segments: map[segment.Key]bool{}, from: key.BaseOffset, probe: probe}
+			topic, _ := img.TopicInfoByID(tp.ID)
+			probe := topic.Configs[settings.Index] == ""
+			search = &indexSearch{prefix: prefix, segments: map[segment.Key]bool{}, from: first, probe: probe}
 			byPrefix[prefix], searches = search, append(searches, search)
 		}
-		search.segments[key], search.from, search.to = true, min(search.from, key.BaseOffset), max(search.to, key.BaseOffset)
+		search.from, search.to = min(search.from, first), max(search.to, last)
+		return search
 	}
-	return searches
+	for _, f := range batch {
+		for _, name := range f.keys[0] {
+			if key, err := segment.ParseKey(name); err == nil && key.Kind == segment.KindSegment {
+				covering(key.ClusterID, key.Partition, key.BaseOffset, key.BaseOffset).segments[key] = true
+			}
+		}
+		for _, cluster := range f.clusters {
+			search := covering(cluster, f.partition, f.expired.from, f.expired.to-1)
+			search.expired = append(search.expired, f.expired)
+		}
+	}
+	return slices.DeleteFunc(searches, func(s *indexSearch) bool { return s.probe && c.unindexed[s.prefix] })
 }
 
 func (c *Collector) listIndexes(ctx context.Context, s *indexSearch) (*indexSearch, error) {
@@ -102,6 +139,8 @@ func (c *Collector) listIndexes(ctx context.Context, s *indexSearch) (*indexSear
 			return fs.SkipAll
 		case s.segments[key]:
 			s.found = append(s.found, object.Key)
+		case slices.ContainsFunc(s.expired, func(r offsets) bool { return r.contains(key) }):
+			s.others = append(s.others, key)
 		}
 		return nil
 	})
