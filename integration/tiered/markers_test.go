@@ -119,6 +119,19 @@ func TestLostMarkerKeepsOutcomeOfUploadedTransaction(t *testing.T) {
 	}
 }
 
+// The objects name the offsets of the lost markers, and the local log has their replacements.
+func TestDisableTieringKeepsAbortedRecordsWhoseMarkerWasReplaced(t *testing.T) {
+	testbed.BesideController(t, lostMarkerSettings, func(c *testbed.Cluster) {
+		uploadWithoutMarkers(c, 1).Close()
+		restoreFromNothing(c, firn.RestoreOptions{})
+		expectMarkersAgain(c)
+		c.Configure(4, "t", "remote.storage.enable=false", "remote.log.delete.on.disable=true", "firn.undo.ms=0")
+		c.Within(10*time.Minute, "the remote segments are gone", func() bool { return c.TierOfT().Segments == 0 })
+		expectMarkersAgain(c)
+		c.ExpectCommittedWords("after the download", "k=1 k=2 a=2")
+	})
+}
+
 func TestLostMarkerKeepsOutcomeAfterQuorumRecovery(t *testing.T) {
 	testbed.InCluster(t, 1, 0, lostMarkerSettings, func(c *testbed.Cluster) {
 		c.Voters, c.Brokers = []int{1}, []string{testbed.Address(1)}

@@ -23,12 +23,13 @@ func outcomesOf(local *storage.Log, aborted []segment.AbortedTransaction, end in
 	for _, t := range aborted {
 		indexed := t.LastOffset < end
 		if !indexed && !compacted { // the topic may have been compacted earlier
-			known, err := local.AbortedTransactions(t.LastOffset, t.LastOffset+1)
+			// The marker need not be at t.LastOffset: if it was lost, its replacement has another offset.
+			known, err := local.AbortedTransactions(end, end+1)
 			if err != nil {
 				return o, err
 			}
 			indexed = slices.ContainsFunc(known, func(k storage.AbortedTransaction) bool {
-				return k.LastOffset == t.LastOffset && k.FirstOffset <= max(t.FirstOffset, local.LogStartOffset())
+				return k.ProducerID == t.ProducerID && k.FirstOffset <= max(t.FirstOffset, local.LogStartOffset())
 			})
 		}
 		if indexed {
