@@ -47,6 +47,7 @@ type knownLog struct {
 	covered   bool // the backup had to cover it from before the point on
 	facts     []*fact
 	removable int64
+	entry     *continuous.Entry // of the point; nil if it has none
 	// replaceable has the offsets that compaction or an erasure was allowed to remove.
 	replaceable map[int64]bool
 }
@@ -122,11 +123,12 @@ func (k *knowledge) at(point *continuous.Point) *restorePoint {
 	images, _ := imagesFrom(k.applied, point.Index)
 	for id, known := range k.logs {
 		l := new(*known)
+		l.entry = point.Entry(id)
 		l.covered = len(images) > 0 &&
 			!slices.ContainsFunc(images, func(img *image.Image) bool { return !isCovered(img, id) })
 		for _, f := range l.facts {
 			if at, committed := k.committedAt[f.transaction]; committed && at.Before(r.before) {
-				e := point.Entry(id)
+				e := l.entry
 				r.committed[f.transaction] = true
 				r.inCommit = r.inCommit || e != nil && f.offset == e.Stable && f.offset < e.End
 			}
@@ -254,6 +256,9 @@ func (r *restorePoint) cut(a *actor, h *history, end int64) {
 		if exact && !f.control && f.noted.Before(r.before) && f.offset >= r.removable(h.id) && !r.mayLack(h, f) {
 			a.failf("offset %d of %v was %s before the restore point, and the log ends at %d", f.offset, h.name, f.how, end)
 		}
+	}
+	if l := r.logs[h.id]; l != nil && l.entry != nil {
+		h.returnTo(l.entry.LeaderEpoch, min(end, l.entry.End))
 	}
 	for _, w := range h.writes {
 		txn := w.transaction

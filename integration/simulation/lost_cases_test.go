@@ -89,6 +89,37 @@ func TestALostOffsetIsReusedOnlyIfTheCutAllowsIt(t *testing.T) {
 	}
 }
 
+func TestOnlyARestorePointFromBeforeALossBringsItsRecordsBack(t *testing.T) {
+	for name, c := range map[string]struct {
+		point     kafka.LeaderEpoch
+		uploaded  int64
+		suspected bool
+	}{
+		"the point is older":              {1, 0, false},
+		"the point is newer":              {2, 0, true},
+		"the later records were uploaded": {1, 3, true},
+	} {
+		withTestLog(t, func(l testLog) {
+			old := l.commit(0, 4, origin{})
+			l.addLoss(&loss{from: 2, epoch: 1, settled: time.Now()})
+			l.commit(2, 6, origin{})
+			l.spec = &image.Partition{Tier: &image.TierState{End: c.uploaded, Segments: c.uploaded}}
+			l.returnTo(c.point, 4)
+			l.cutAt(cut{end: 4, skipsOffsets: true, fromBucket: true})
+			time.Sleep(time.Second)
+			if l.judge(l.a, contents{end: 4, records: old, asked: time.Now()}); l.suspected() != c.suspected {
+				t.Errorf("%s: the model suspects the earlier records: %t", name, !c.suspected)
+			}
+			if l.commit(1, 2, origin{}); !l.suspected() {
+				t.Errorf("%s: a record below the loss may be replaced", name)
+			}
+			if l.commit(4, 5, origin{}); !l.suspected() {
+				t.Errorf("%s: an offset above the point may be reused", name)
+			}
+		})
+	}
+}
+
 func TestTheSizeOfALostRecordDoesNotLimitRetention(t *testing.T) {
 	withTestLog(t, func(l testLog) {
 		l.commit(0, 10, origin{})

@@ -17,7 +17,7 @@ import (
 // it starts at the first offset that the leader really lacks. loss_test.go says when a loss is permitted.
 type loss struct {
 	from int64
-	to   int64 // the end of the gap that follows the loss; 0 without one
+	to   int64 // the end of the gap that follows the loss, or of the offsets of returnTo; otherwise 0
 
 	// skipsOffsets promises that no new record gets the offset of a lost one.
 	skipsOffsets bool
@@ -167,6 +167,24 @@ func (h *history) cutAt(c cut) {
 	clear(h.intact)
 	for i := range h.elections {
 		h.elections[i].StartOffset = min(h.elections[i].StartOffset, c.end)
+	}
+}
+
+// returnTo tells the model that a restore takes the records below end from a restore point of a leader epoch. If a
+// later loss has let new records reuse those offsets, the earlier records replace those that were not uploaded. Call
+// it before cutAt. It needs the model's mutex.
+func (h *history) returnTo(epoch kafka.LeaderEpoch, end int64) {
+	from := end
+	for _, l := range h.losses {
+		if !l.skipsOffsets && epoch <= l.epoch {
+			from = min(from, l.from)
+		}
+	}
+	if tier := h.spec.Tier; tier != nil && tier.Segments > 0 {
+		from = max(from, tier.End)
+	}
+	if from < end {
+		h.addLoss(&loss{from: from, to: end, fromBucket: true, atPoint: true})
 	}
 }
 
