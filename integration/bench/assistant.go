@@ -33,7 +33,6 @@ type assistance struct {
 	Distant  bool          // be the model of Amazon S3, and say at which address
 	Plain    *replay.Plain // make these requests, and say how long they took
 	Echo     bool          // be an echo server, and say at which address
-	Bare     *replay.Bare  // be that server, and say at which address
 	Fetch    *replay.Fetch // its progress is in bytes
 	Uncached string        // with Fetch: the log directory, if what is read is to come from the disk each time
 	Burn     float64       // if nothing else: the share of its processor to use up; its progress is in nanoseconds
@@ -135,15 +134,12 @@ func runAssistant(ctx context.Context, input io.Reader, output io.Writer) error 
 		fmt.Fprintln(output, "reading")
 		_, err := work.Fetch.Run(ctx)
 		return err
-	case work.Echo, work.Bare != nil:
+	case work.Echo:
 		listener, err := new(net.ListenConfig).Listen(ctx, "tcp", "127.0.0.1:0")
 		if err != nil {
 			return err
 		}
 		fmt.Fprintln(output, listener.Addr())
-		if work.Bare != nil {
-			return work.Bare.Serve(ctx, listener)
-		}
 		return replay.Echo(ctx, listener)
 	case work.Distant:
 		return serveDistant(ctx, func(address string) { fmt.Fprintln(output, address) })

@@ -16,25 +16,20 @@ import (
 	"github.com/firnlog/firn/integration/bench/report"
 )
 
-// backfillScene has the broker export a topic's history to a new table in each run: from the bucket, or from its log.
-func backfillScene(local bool) scene {
-	return func(b *bench, ctx context.Context, measure measureBeside) (report.Result, error) {
-		r, err := b.broker(ctx, firnOS)
-		if err != nil {
-			return report.Result{}, err
-		}
-		values, _ := b.exportValues(0)
-		f := &backfill{running: r, bench: b}
-		defer func() { b.exporter = 0 }()
-		f.topic, err = b.uploaded(ctx, r, exportLoad{partitions: 4, days: 1}, slices.Repeat(values, 3))
-		if err == nil && local {
-			err = f.set(ctx, "remote.storage.enable", "false", "remote.log.delete.on.disable", "true")
-		}
-		if err != nil {
-			return report.Result{}, err
-		}
-		return measure(r, heavy{start: f.start, progress: f.progress, stop: f.stop})
+// backfillScene has the broker export a topic's history to a new table in each run.
+func (b *bench) backfillScene(ctx context.Context, measure measureBeside) (report.Result, error) {
+	r, err := b.broker(ctx, firnOS)
+	if err != nil {
+		return report.Result{}, err
 	}
+	values, _ := b.exportValues(0)
+	f := &backfill{running: r, bench: b}
+	defer func() { b.exporter = 0 }()
+	f.topic, err = b.uploaded(ctx, r, exportLoad{partitions: 4, days: 1}, slices.Repeat(values, 3))
+	if err != nil {
+		return report.Result{}, err
+	}
+	return measure(r, heavy{start: f.start, progress: f.progress, stop: f.stop})
 }
 
 type backfill struct {

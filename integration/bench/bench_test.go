@@ -45,11 +45,6 @@ func TestRowsHaveNamesGoalsOfWhatTheyMeasureAndTimeEnough(t *testing.T) {
 			seconds += row.Seconds
 		}
 	}
-	for name := range produceGoals() {
-		if !names[name] {
-			t.Errorf("%s has goals and is not in the matrix", name)
-		}
-	}
 	if seconds > 120*60 {
 		t.Errorf("all rows with goals take %d minutes", seconds/60)
 	}
@@ -124,16 +119,6 @@ func TestWhatKafkasToolsPrint(t *testing.T) {
 	if n, err := lastNumber(producer, `([\d.]+) records/sec`); err != nil || n != 12345.67 {
 		t.Errorf("%v records a second, %v", n, err)
 	}
-	consumer := "start.time, end.time, data.consumed.in.MB, MB.sec, fetch.nMsg.sec\n" +
-		"2026-11-29 22:00:00:000, 2026-11-29 22:00:01:000, 19.0735, 19.0735, 100000.5\n"
-	if n, err := column(consumer, "fetch.nMsg.sec"); err != nil || n != 100000.5 {
-		t.Errorf("%v messages a second, %v", n, err)
-	}
-	for _, wrong := range []string{"", "fetch.nMsg.sec\n", "Error: no group coordinator"} {
-		if n, err := column(wrong, "fetch.nMsg.sec"); err == nil {
-			t.Errorf("%q tells %v", wrong, n)
-		}
-	}
 	if _, err := lastNumber("Error", `([\d.]+) records/sec`); err == nil {
 		t.Error("an error tells a rate")
 	}
@@ -149,16 +134,12 @@ func TestAFailureIsShownWithoutTheMachinesPaths(t *testing.T) {
 }
 
 func TestWhatRdkafkaPerformancePrints(t *testing.T) {
-	for _, output := range []string{
-		"% 900 messages produced (9000 bytes), 10 delivered (offset 9, 0 failed) in 1000ms: 10 msgs/s and 0.00 MB/s\n" +
-			"% 900 messages produced (9000 bytes), 800 delivered (offset 799, 100 failed) in 2000ms: 400 msgs/s and 0.00 MB/s\n",
-		"% 800 messages (8000 bytes) consumed in 2000ms: 400 msgs/s (0.00 MB/s)\n",
-	} {
-		if n, err := rdkafkaRate(output, 800); err != nil || n != 400 {
-			t.Errorf("%q tells %v, %v", output, n, err)
-		}
-		if n, err := rdkafkaRate(output, 900); err == nil {
-			t.Errorf("%q tells %v, though messages are missing", output, n)
-		}
+	output := "% 900 messages produced (9000 bytes), 10 delivered (offset 9, 0 failed) in 1000ms: 10 msgs/s and 0.00 MB/s\n" +
+		"% 900 messages produced (9000 bytes), 800 delivered (offset 799, 100 failed) in 2000ms: 400 msgs/s and 0.00 MB/s\n"
+	if n, err := rdkafkaRate(output, 800); err != nil || n != 400 {
+		t.Errorf("%q tells %v, %v", output, n, err)
+	}
+	if n, err := rdkafkaRate(output, 900); err == nil {
+		t.Errorf("%q tells %v, though messages are missing", output, n)
 	}
 }

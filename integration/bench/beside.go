@@ -20,18 +20,10 @@ type scene func(b *bench, ctx context.Context, measure measureBeside) (report.Re
 // measureBeside compares live traffic with and without heavy work. The first node of a cluster gets all of it.
 type measureBeside func(r *running, work heavy) (report.Result, error)
 
-// variant is a way to run such a row. All but the plain one tell whose part a delay is.
-type variant struct {
-	suffix, what string
-	env          []string // of the broker
-	echoed       bool     // the live traffic goes to the echo server
-}
-
 // heldMegabytes is the rate of the replay in hot-beside-replay, per second.
 const heldMegabytes = 200
 
 func besideRows() []entry {
-	const replays = "four consumers read from an S3 server at full speed"
 	var entries []entry
 	for _, c := range []struct {
 		name, while string
@@ -41,10 +33,9 @@ func besideRows() []entry {
 	}{
 		{
 			"hot-beside-replay", "four consumers read from an S3 server at 200 MB/s in total",
-			1.3, false, replayScene(storeIs{}, heldMegabytes*1e6),
+			1.3, false, replayScene(heldMegabytes * 1e6),
 		},
-		{"hot-beside-full-replay", replays, 1.2, true, replayScene(storeIs{}, 0)},
-		{"hot-beside-slow-replay", replays + " " + slowStoreIs, 1.1, false, replayScene(storeIs{slow: true}, 0)},
+		{"hot-beside-full-replay", "four consumers read from an S3 server at full speed", 1.2, true, replayScene(0)},
 		{
 			"catchup-8", "eight consumers read at full speed from the local disk, missing the page cache",
 			1.2, false, (*bench).catchUpScene,
@@ -75,11 +66,7 @@ func besideRows() []entry {
 		},
 		{
 			"hot-beside-backfill", "the broker exports JSON records from a file:// bucket to a new Iceberg table",
-			1.5, true, backfillScene(false),
-		},
-		{
-			"hot-beside-local-backfill", "the broker exports JSON records from its local log to a new Iceberg table",
-			1.5, true, backfillScene(true),
+			1.5, true, (*bench).backfillScene,
 		},
 		{
 			"hot-beside-follower", "one of three nodes catches up on another topic from the same leader after a restart. The " +
@@ -87,42 +74,27 @@ func besideRows() []entry {
 			1.5, true, (*bench).followerScene,
 		},
 	} {
-		for _, v := range []variant{
-			{},
-			{suffix: "-procs2", what: "; the broker has GOMAXPROCS=2 on its single core", env: []string{"GOMAXPROCS=2"}},
-			{suffix: "-echo", what: "; the requests go to the echo server instead of the broker", echoed: true},
-		} {
-			row := report.Row{
-				Name: c.name + v.suffix, Section: "During background work", Class: "A", Subject: "with", Base: "without",
-				What: "16 KiB requests at 10 MB/s with acks=1, while " + c.while + v.what, ByName: true, Seconds: 160,
-				Metrics: append(latencyMetrics(), report.HeavyRate, report.HeavyBusy),
-			}
-			if v.suffix == "" {
-				row.Metrics = append(row.Metrics, report.FloorP50, report.FloorP99, report.BurntAtBroker, report.BurntAtClient)
-				row.Goals = []report.Goal{{Metric: report.P99, AtMost: true, Value: c.goal, Floor: report.FloorP99}}
-				row.ByName, row.Seconds = c.byName, 280
-			} else if row.Name == "hot-beside-full-replay-procs2" {
-				row.Goals = []report.Goal{{Metric: report.P99, AtMost: true, Value: c.goal}}
-			}
-			if row.Name == "hot-beside-replay" { // a slower replay would be easier to hide
-				held := report.Goal{Metric: report.HeavyRate, Absolute: true, Value: 0.95 * heldMegabytes}
-				row.Goals = append(row.Goals, held)
-			}
-			entries = append(entries, entry{Row: row, run: func(ctx context.Context, b *bench) (report.Result, error) {
-				b.stopAll()
-				defer b.stopAll()
-				b.env = v.env
-				defer func() { b.env = nil }()
-				return c.scene(b, ctx, func(r *running, work heavy) (report.Result, error) {
-					return b.besideRow(ctx, r, work, v)
-				})
-			}})
+		row := report.Row{
+			Name: c.name, Section: "During background work", Class: "A", Subject: "with", Base: "without",
+			What: "16 KiB requests at 10 MB/s with acks=1, while " + c.while, ByName: c.byName, Seconds: 280,
+			Metrics: append(latencyMetrics(), report.HeavyRate, report.HeavyBusy, report.FloorP50, report.FloorP99,
+				report.BurntAtBroker, report.BurntAtClient),
+			Goals: []report.Goal{{Metric: report.P99, AtMost: true, Value: c.goal, Floor: report.FloorP99}},
 		}
+		if row.Name == "hot-beside-replay" { // a slower replay would be easier to hide
+			held := report.Goal{Metric: report.HeavyRate, Absolute: true, Value: 0.95 * heldMegabytes}
+			row.Goals = append(row.Goals, held)
+		}
+		entries = append(entries, entry{Row: row, run: func(ctx context.Context, b *bench) (report.Result, error) {
+			b.stopAll()
+			defer b.stopAll()
+			return c.scene(b, ctx, func(r *running, work heavy) (report.Result, error) { return b.besideRow(ctx, r, work) })
+		}})
 	}
 	return entries
 }
 
-func (b *bench) besideRow(ctx context.Context, r *running, work heavy, v variant) (_ report.Result, err error) {
+func (b *bench) besideRow(ctx context.Context, r *running, work heavy) (_ report.Result, err error) {
 	load := openLoad{produceLoad: produceLoad{smallShape(), 4, replay.AcksLeader, "A", 4, 5}, megabytesPerSecond: 10}
 	batch, err := b.events.Encode(load.shape, time.Now().UnixMilli(), 1)
 	if err != nil {
@@ -155,14 +127,10 @@ func (b *bench) besideRow(ctx context.Context, r *running, work heavy, v variant
 			return report.Result{}, err
 		}
 	}
-	if v.echoed {
-		without = echoed
-	}
-	c := comparison{subject: b.burdened(without, work, echo), base: &without}
-	if v.suffix == "" {
-		c.complete = func(ctx context.Context, block report.Block) error { return b.addFloor(ctx, block, echoed) }
-	}
-	return b.compare(ctx, c)
+	return b.compare(ctx, comparison{
+		subject: b.burdened(without, work, echo), base: &without,
+		complete: func(ctx context.Context, block report.Block) error { return b.addFloor(ctx, block, echoed) },
+	})
 }
 
 // topicOfFirst creates a topic of which the first node leads all.

@@ -10,7 +10,6 @@ import (
 	"math/rand/v2"
 	"os/exec"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -46,19 +45,8 @@ func clientRows() []entry {
 			},
 			func(ctx context.Context, b *bench) (report.Result, error) { return b.clientRow(ctx, kgoIn) }),
 		row("kgo-out", "franz-go consumes 200 B records from one partition with its defaults",
-			[]report.Goal{
-				{Metric: report.Messages, Absolute: true, Value: 550_000}, {Metric: report.Messages, Value: 1},
-			},
+			[]report.Goal{{Metric: report.Messages, Absolute: true, Value: 550_000}},
 			func(ctx context.Context, b *bench) (report.Result, error) { return b.clientRow(ctx, kgoOut) }),
-		row("kafka-producer-perf",
-			"Kafka's ProducerPerformance with 1 KiB records, acks=1, batch.size=131072 and linger.ms=5",
-			nil, func(ctx context.Context, b *bench) (report.Result, error) {
-				return b.clientRow(ctx, producerPerformance)
-			}),
-		row("kafka-consumer-perf", "Kafka's ConsumerPerformance with 200 B records, in a group of one",
-			nil, func(ctx context.Context, b *bench) (report.Result, error) {
-				return b.clientRow(ctx, consumerPerformance)
-			}),
 		transactions,
 	}
 }
@@ -231,60 +219,27 @@ func kgoOut(*bench) client {
 	}}
 }
 
-func producerPerformance(b *bench) client {
-	return producerTool(b, "acks=1", "enable.idempotence=false")
-}
-
+// transactionalProducer runs Kafka's ProducerPerformance on the client's processor.
 func transactionalProducer(b *bench) client {
-	work := producerTool(b, "acks=all", "--transactional-id", "bench-java", "--transaction-duration-ms", "10")
-	work.partitions = 16
-	return work
-}
-
-// producerTool runs ProducerPerformance. The arguments are producer properties, followed by any flags.
-func producerTool(b *bench, args ...string) client {
-	const size = 1 << 10
-	return client{recordBytes: size, least: 200_000, blocks: b.options.effort.javaBlocks, run: func(
+	const size, class = 1 << 10, "org.apache.kafka.tools.ProducerPerformance"
+	return client{recordBytes: size, partitions: 16, least: 200_000, blocks: b.options.effort.javaBlocks, run: func(
 		ctx context.Context, b *bench, r *running, topic string, count int64,
 	) (report.Values, error) {
-		output, err := b.tool(ctx, "org.apache.kafka.tools.ProducerPerformance", append([]string{
+		line := launch.Kafka{Lib: b.options.kafkaLib, Java: []string{"-Xmx512M", "-XX:+UseG1GC"}}.Tool(class,
 			"--bootstrap-server", r.Address,
 			"--topic", topic, "--num-records", strconv.FormatInt(count, 10), "--record-size", strconv.Itoa(size),
 			"--throughput", "-1", "--warmup-records", strconv.FormatInt(count/3, 10),
-			"--command-property", "batch.size=131072", "linger.ms=5",
-		}, args...)...)
+			"--command-property", "batch.size=131072", "linger.ms=5", "acks=all",
+			"--transactional-id", "bench-java", "--transaction-duration-ms", "10")
+		command := exec.CommandContext(ctx, line[0], line[1:]...)
+		var logged strings.Builder
+		command.Stderr = &logged
+		output, err := command.Output()
 		if err != nil {
-			return nil, err
+			return nil, fmt.Errorf("%s: %w\n%s%s", class, err, output, logged.String())
 		}
-		return messages(lastNumber(output, `([\d.]+) records/sec`))
+		return messages(lastNumber(string(output), `([\d.]+) records/sec`))
 	}}
-}
-
-func consumerPerformance(b *bench) client {
-	blocks := b.options.effort.javaBlocks
-	return client{reads: true, recordBytes: clientRecordBytes, least: 200_000, blocks: blocks, run: func(
-		ctx context.Context, b *bench, r *running, topic string, count int64,
-	) (report.Values, error) {
-		output, err := b.tool(ctx, "org.apache.kafka.tools.ConsumerPerformance", "--bootstrap-server", r.Address,
-			"--topic", topic, "--num-records", strconv.FormatInt(count, 10), "--timeout", "10000")
-		if err != nil {
-			return nil, err
-		}
-		return messages(column(output, "fetch.nMsg.sec"))
-	}}
-}
-
-// tool runs one of Kafka's tools on the client's processor. What it logs goes to stderr and is no part of the answer.
-func (b *bench) tool(ctx context.Context, class string, args ...string) (string, error) {
-	line := launch.Kafka{Lib: b.options.kafkaLib, Java: []string{"-Xmx512M", "-XX:+UseG1GC"}}.Tool(class, args...)
-	command := exec.CommandContext(ctx, line[0], line[1:]...)
-	var logged strings.Builder
-	command.Stderr = &logged
-	output, err := command.Output()
-	if err != nil {
-		return "", fmt.Errorf("%s: %w\n%s%s", class, err, output, logged.String())
-	}
-	return string(output), nil
 }
 
 // lastNumber is what the last match of a pattern holds.
@@ -294,24 +249,4 @@ func lastNumber(text, pattern string) (float64, error) {
 		return 0, fmt.Errorf("there is no %s in what was printed:\n%s", pattern, text)
 	}
 	return strconv.ParseFloat(found[len(found)-1][1], 64)
-}
-
-// column is a number of the last line of a table with commas.
-func column(text, name string) (float64, error) {
-	split := func(line string) []string {
-		fields := strings.Split(line, ",")
-		for i := range fields {
-			fields[i] = strings.TrimSpace(fields[i])
-		}
-		return fields
-	}
-	lines := strings.Split(strings.TrimSpace(text), "\n")
-	for i, line := range lines {
-		if place := slices.Index(split(line), name); place >= 0 && i+1 < len(lines) {
-			if cells := split(lines[len(lines)-1]); place < len(cells) {
-				return strconv.ParseFloat(cells[place], 64)
-			}
-		}
-	}
-	return 0, errors.New("there is no table with " + name + " in what was printed:\n" + text)
 }

@@ -19,34 +19,15 @@ func largeShape() replay.Shape { return replay.Shape{RecordBytes: 1 << 10, Reque
 
 // consumeRow reads what is in the page cache.
 func (b *bench) consumeRow(
-	ctx context.Context, consumers int, base brokerKind, broker func(context.Context, brokerKind) (*running, error),
+	ctx context.Context, consumers int, broker func(context.Context, brokerKind) (*running, error),
 ) (result report.Result, err error) {
 	batch, err := b.events.Encode(largeShape(), time.Now().UnixMilli(), 1)
 	if err != nil {
 		return result, err
 	}
 	batches := hotBytes / int64(consumers) / int64(len(batch.Data))
-	filled := func(r *running, topic string) (*side, error) {
-		s := fetchSide(r, replay.Fetch{
-			Address: r.Address, Topic: topic, Consumers: consumers, Batch: batch, Batches: batches, MaxBytes: 1 << 20,
-			TLS: r.tls,
-		})
-		s.bounded = true
-		return s, errors.Join(r.fill(ctx, topic, consumers, batch, batches), r.sync())
-	}
-	sides := map[brokerKind]*side{}
+	base, sides := b.rival(firnOS), map[brokerKind]*side{}
 	for _, kind := range []brokerKind{base, firnOS} {
-		if kind == bareKind {
-			var bare *bareServer
-			if bare, err = b.startBare(ctx, replay.Bare{}); err != nil {
-				return result, err
-			}
-			defer func() { err = errors.Join(err, bare.stop()) }()
-			if sides[kind], err = filled(bare.running, replay.BareTopic); err != nil {
-				return result, err
-			}
-			continue
-		}
 		r, err := broker(ctx, kind)
 		if err != nil {
 			return result, err
@@ -55,7 +36,12 @@ func (b *bench) consumeRow(
 		if err != nil {
 			return result, err
 		}
-		if sides[kind], err = filled(r, topic); err != nil {
+		sides[kind] = fetchSide(r, replay.Fetch{
+			Address: r.Address, Topic: topic, Consumers: consumers, Batch: batch, Batches: batches, MaxBytes: 1 << 20,
+			TLS: r.tls,
+		})
+		sides[kind].bounded = true
+		if err := errors.Join(r.fill(ctx, topic, consumers, batch, batches), r.sync()); err != nil {
 			return result, err
 		}
 		defer func() {

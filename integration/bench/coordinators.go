@@ -32,28 +32,24 @@ const (
 )
 
 func coordinatorRows() []entry {
-	const section = "Coordinators"
-	var rows []entry
-	for _, class := range []string{"A", "B"} {
-		suffix := map[string]string{"A": "", "B": "-fsync"}[class]
-		row := func(name, what string, metric report.Metric, load coordinatorLoad) {
-			rows = append(rows, entry{
-				Row: report.Row{
-					Name: name + suffix, Section: section, Class: class, What: what, Subject: "firn", Base: "Kafka",
-					Metrics: []report.Metric{metric, report.P50, report.P99, report.Busy},
-					Goals:   []report.Goal{{Metric: metric, Value: 1.5}}, Seconds: 200, ByName: true,
-				},
-				run: func(ctx context.Context, b *bench) (report.Result, error) {
-					return b.coordinatorRow(ctx, class, metric, load)
-				},
-			})
+	row := func(name, class, what string, metric report.Metric, load coordinatorLoad) entry {
+		return entry{
+			Row: report.Row{
+				Name: name, Section: "Coordinators", Class: class, What: what, Subject: "firn", Base: "Kafka",
+				Metrics: []report.Metric{metric, report.P50, report.P99, report.Busy},
+				Goals:   []report.Goal{{Metric: metric, Value: 1.5}}, Seconds: 200, ByName: true,
+			},
+			run: func(ctx context.Context, b *bench) (report.Result, error) {
+				return b.coordinatorRow(ctx, class, metric, load)
+			},
 		}
-		row("commits", fmt.Sprintf("%d clients each commit the offset of one partition, one request at a time, without "+
-			"group membership", committers), report.Commits, commitLoad())
-		row("transactions", fmt.Sprintf("%d franz-go producers each begin a transaction, produce a 1 KiB record with "+
-			"acks=all, and commit", transactioners), report.Transactions, transactionLoad())
 	}
-	return rows
+	return []entry{
+		row("transactions", "A", fmt.Sprintf("%d franz-go producers each begin a transaction, produce a 1 KiB record "+
+			"with acks=all, and commit", transactioners), report.Transactions, transactionLoad()),
+		row("commits-fsync", "B", fmt.Sprintf("%d clients each commit the offset of one partition, one request at a "+
+			"time, without group membership", committers), report.Commits, commitLoad()),
+	}
 }
 
 // coordinatorLoad is what clients do again and again.

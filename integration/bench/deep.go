@@ -24,16 +24,6 @@ const deepBytes = 2e9
 // deepRows read and write one large partition in the model of Amazon S3.
 func deepRows() []entry {
 	const partitionIs = "one partition of 2 GB in 64 MiB objects that are not packed"
-	goals := []report.Goal{{Metric: report.Rate, Value: 0.7}}
-	upload := func(name string, segmentBytes, segments int64, byName bool) entry {
-		return distantEntry(report.Row{
-			Name: name, Seconds: 70, ByName: byName, Goals: goals, Metrics: []report.Metric{report.Rate, report.Busy},
-			What: fmt.Sprintf("One partition uploads a backlog of %d segments of %s without packing. The base is "+
-				"eight 64 MiB PUTs at a time", segments, sizeName(int(segmentBytes))),
-		}, func(b *bench, ctx context.Context) (report.Result, error) {
-			return b.deepUploadRow(ctx, segmentBytes, segments)
-		})
-	}
 	return []entry{
 		distantEntry(report.Row{
 			Name: "s3-replay", Seconds: 70,
@@ -50,8 +40,11 @@ func deepRows() []entry {
 			What:    "`firn consume --from-bucket` prints " + partitionIs + " to /dev/null. The whole command is timed",
 			Metrics: []report.Metric{report.Rate, report.Downloaded},
 		}, (*bench).fromBucketRow),
-		upload("s3-upload", tierSegmentBytes, 16, false),
-		upload("s3-upload-large", 1<<30, 2, true),
+		distantEntry(report.Row{
+			Name: "s3-upload", Seconds: 70, Metrics: []report.Metric{report.Rate, report.Busy},
+			What: "One partition uploads a backlog of 16 segments of 64MiB without packing. The base is eight 64 MiB PUTs " +
+				"at a time",
+		}, (*bench).deepUploadRow),
 	}
 }
 
@@ -157,7 +150,7 @@ func (b *bench) fromBucketRow(ctx context.Context) (report.Result, error) {
 }
 
 // deepUploadRow starts each run with a new broker and an empty bucket. The topic is tiered once it has its backlog.
-func (b *bench) deepUploadRow(ctx context.Context, segmentBytes, segments int64) (report.Result, error) {
+func (b *bench) deepUploadRow(ctx context.Context) (report.Result, error) {
 	const bucket, putsInFlight = "uploads", 8
 	store, err := b.distantStore(ctx)
 	if err != nil {
@@ -167,8 +160,8 @@ func (b *bench) deepUploadRow(ctx context.Context, segmentBytes, segments int64)
 	if err != nil {
 		return report.Result{}, err
 	}
-	segments = max(1, int64(float64(segments)*b.options.effort.scale))
-	batches := segments * (segmentBytes / int64(len(batch.Data)))
+	segments := max(1, int64(16*b.options.effort.scale))
+	batches := segments * (tierSegmentBytes / int64(len(batch.Data)))
 	empty := func(ctx context.Context) error {
 		b.remove(firnTiered)
 		_, err := store.control(ctx, distant.Control{Instant: true, Replace: bucket})
@@ -188,7 +181,7 @@ func (b *bench) deepUploadRow(ctx context.Context, segmentBytes, segments int64)
 			}
 			*t.running = *r
 			topic, err = b.packedTopic(ctx, t, 1, false, map[string]string{
-				"segment.bytes": fmt.Sprint(segmentBytes), "remote.storage.enable": "false",
+				"segment.bytes": fmt.Sprint(tierSegmentBytes), "remote.storage.enable": "false",
 			})
 			if err != nil {
 				return err
@@ -212,7 +205,7 @@ func (b *bench) deepUploadRow(ctx context.Context, segmentBytes, segments int64)
 		},
 	}
 	plain := replay.Plain{InFlight: putsInFlight, Put: true}
-	for i := range segments * segmentBytes / tierSegmentBytes {
+	for i := range segments {
 		object := replay.Range{Path: fmt.Sprintf("/%s/%d", bucket, i), Size: tierSegmentBytes}
 		plain.Ranges = append(plain.Ranges, object)
 	}

@@ -27,37 +27,24 @@ type openLoad struct {
 }
 
 func endToEndRows() []entry {
-	var entries []entry
-	for _, load := range []openLoad{
-		{produceLoad{smallShape(), 4, replay.AcksLeader, "A", 4, 5}, 10, true},
-		{produceLoad{smallShape(), 4, replay.AcksLeader, "A", 4, 5}, 50, true},
-		{produceLoad{smallShape(), 4, replay.AcksAll, "B", 4, 5}, 10, true},
-		{produceLoad{smallShape(), 16, replay.AcksAll, "B", 16, 5}, 10, false},
-	} {
-		row := report.Row{
-			Name: fmt.Sprintf("endtoend-%dMBs", load.megabytesPerSecond), Section: "Latency at a fixed rate", Class: load.class,
-			What: load.what() + fmt.Sprintf(", at a fixed %d MB/s. Latency runs from a request's scheduled time until a "+
-				"consumer receives it", load.megabytesPerSecond),
-			Subject: "firn", Base: "Kafka", Metrics: latencyMetrics(), Seconds: 220,
-			Goals: []report.Goal{
-				{Metric: report.P50, AtMost: true, Value: 0.5}, {Metric: report.P999, AtMost: true, Value: 0.3},
+	row := func(name, until string, load openLoad, goals ...report.Goal) entry {
+		return entry{
+			Row: report.Row{
+				Name: fmt.Sprintf("%s-%dMBs", name, load.megabytesPerSecond), Section: "Latency at a fixed rate",
+				What: load.what() + fmt.Sprintf(", at a fixed %d MB/s. Latency runs from a request's scheduled time until %s",
+					load.megabytesPerSecond, until),
+				Class: load.class, Subject: "firn", Base: "Kafka", Metrics: latencyMetrics(), Goals: goals, Seconds: 220,
 			},
+			run: func(ctx context.Context, b *bench) (report.Result, error) { return b.openRow(ctx, load) },
 		}
-		switch {
-		case !load.consumed:
-			row.Name = fmt.Sprintf("groupcommit-%dMBs", load.megabytesPerSecond)
-			row.What = load.what() + fmt.Sprintf(", at a fixed %d MB/s. Latency runs from a request's scheduled time until "+
-				"its acknowledgement", load.megabytesPerSecond)
-			row.Goals = []report.Goal{{Metric: report.P99, Absolute: true, AtMost: true, Value: 10}}
-		case load.class == "B":
-			row.Name += "-fsync"
-			row.ByName, row.Goals = true, nil
-		}
-		entries = append(entries, entry{Row: row, run: func(ctx context.Context, b *bench) (report.Result, error) {
-			return b.openRow(ctx, load)
-		}})
 	}
-	return entries
+	return []entry{
+		row("endtoend", "a consumer receives it",
+			openLoad{produceLoad{smallShape(), 4, replay.AcksLeader, "A", 4, 5}, 10, true}),
+		row("groupcommit", "its acknowledgement",
+			openLoad{produceLoad{smallShape(), 16, replay.AcksAll, "B", 16, 5}, 10, false},
+			report.Goal{Metric: report.P99, Absolute: true, AtMost: true, Value: 10}),
+	}
 }
 
 func (b *bench) openRow(ctx context.Context, load openLoad) (report.Result, error) {

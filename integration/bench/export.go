@@ -46,7 +46,7 @@ func exportRows() (entries []entry) {
 			Metrics: []report.Metric{report.Rate, report.RateOfCore, report.Resident}, ByName: true, Seconds: 120,
 		}, run: func(ctx context.Context, b *bench) (report.Result, error) { return b.exportRow(ctx, load, base) }})
 	}
-	for _, size := range []int{100, 200, 1 << 10} {
+	for _, size := range []int{100, 1 << 10} {
 		goals := []report.Goal{{Metric: report.RateOfCore, Value: 0.7}}
 		if size == 1<<10 {
 			goals = append(goals, report.Goal{Metric: report.Rate, Absolute: true, Value: 100 * mebibyte})

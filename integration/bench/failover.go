@@ -152,28 +152,20 @@ func isolate(ctx context.Context, rows []report.Row) (ran bool, err error) {
 
 // compare measures one side after the other. Neither is warmed up.
 func (f failover) compare(ctx context.Context, b *bench) (report.Result, error) {
-	base, err := f.runs(ctx, b, b.rival(firnAuto), b.options.effort.blocks)
+	base, err := f.runs(ctx, b, b.rival(firnAuto))
 	if err != nil {
 		return report.Result{}, err
 	}
-	subject, err := f.runs(ctx, b, firnAuto, b.options.effort.blocks)
-	return report.Result{Blocks: blocksOf(base, subject)}, err
-}
-
-// blocksOf pairs runs in their order.
-func blocksOf(base, subject []report.Values) []report.Block {
+	subject, err := f.runs(ctx, b, firnAuto)
 	blocks := make([]report.Block, len(subject))
 	for i := range blocks {
-		blocks[i].Subject = subject[i : i+1]
-		if i < len(base) {
-			blocks[i].Base = base[i : i+1]
-		}
+		blocks[i] = report.Block{Base: base[i : i+1], Subject: subject[i : i+1]}
 	}
-	return blocks
+	return report.Result{Blocks: blocks}, err
 }
 
 // runs strikes the cluster of a kind several times. All failover rows share that cluster.
-func (f failover) runs(ctx context.Context, b *bench, kind brokerKind, count int) (all []report.Values, err error) {
+func (f failover) runs(ctx context.Context, b *bench, kind brokerKind) (all []report.Values, err error) {
 	const suffix = "-failover"
 	for name := range b.brokers {
 		if !strings.HasSuffix(string(name), suffix) {
@@ -195,7 +187,7 @@ func (f failover) runs(ctx context.Context, b *bench, kind brokerKind, count int
 		}
 		r.partitions = f.partitions
 	}
-	for range count {
+	for range b.options.effort.blocks {
 		values, err := f.run(ctx, b, r)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", kind, err)

@@ -37,8 +37,8 @@ type progress struct {
 }
 
 // replayScene holds the consumers together at a rate; 0 is full speed.
-func replayScene(store storeIs, bytesPerSecond float64) scene {
-	store.aside, store.partitions = true, tierPartitions
+func replayScene(bytesPerSecond float64) scene {
+	store := storeIs{aside: true, partitions: tierPartitions}
 	return func(b *bench, ctx context.Context, measure measureBeside) (report.Result, error) {
 		return b.onTier(ctx, store, func(t *tier) (report.Result, error) {
 			fetch := t.cold

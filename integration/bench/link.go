@@ -24,30 +24,30 @@ const firnLinked brokerKind = "firn-linked"
 
 func linkRows() (entries []entry) {
 	type rowOf func(*bench, context.Context, *running) (report.Result, error)
-	add := func(r report.Row, goal report.Goal, run rowOf) {
+	add := func(r report.Row, source brokerKind, goal report.Goal, run rowOf) {
 		r.Section, r.Class, r.ByName, r.Goals = "Cluster links", "A", true, []report.Goal{goal}
-		for _, source := range []struct {
-			kind         brokerKind
-			suffix, name string
-		}{{firnOS, "", "firn"}, {apacheKafka, "-kafka", "Apache Kafka"}} {
-			row := r
-			row.Name, row.What = r.Name+source.suffix, r.What+". The source is "+source.name
-			entries = append(entries, entry{Row: row, run: func(ctx context.Context, b *bench) (report.Result, error) {
-				b.stopAll()
-				defer b.stopAll()
-				broker, err := b.broker(ctx, source.kind)
-				if err != nil {
-					return report.Result{}, err
-				}
-				return run(b, ctx, broker)
-			}})
+		if source == apacheKafka {
+			r.Name, r.What = r.Name+"-kafka", r.What+". The source is Apache Kafka"
+		} else {
+			r.What += ". The source is firn"
 		}
+		entries = append(entries, entry{Row: r, run: func(ctx context.Context, b *bench) (report.Result, error) {
+			b.stopAll()
+			defer b.stopAll()
+			broker, err := b.broker(ctx, source)
+			if err != nil {
+				return report.Result{}, err
+			}
+			return run(b, ctx, broker)
+		}})
 	}
-	add(report.Row{
-		Name: "link-copy", Subject: "link", Base: "firn consume", Metrics: []report.Metric{report.Rate}, Seconds: 120,
-		What: "Four partitions of 1 KiB records, from `firn link create` until the last record can be read, compared with " +
-			"`firn consume` discarding its output on the same core",
-	}, report.Goal{Metric: report.Rate, Value: 0.8}, (*bench).linkCopyRow)
+	for _, source := range []brokerKind{firnOS, apacheKafka} {
+		add(report.Row{
+			Name: "link-copy", Subject: "link", Base: "firn consume", Metrics: []report.Metric{report.Rate}, Seconds: 120,
+			What: "Four partitions of 1 KiB records, from `firn link create` until the last record can be read, compared " +
+				"with `firn consume` discarding its output on the same core",
+		}, source, report.Goal{Metric: report.Rate, Value: 0.8}, (*bench).linkCopyRow)
+	}
 	for _, c := range []struct {
 		name, while string
 		goal        float64
@@ -60,12 +60,12 @@ func linkRows() (entries []entry) {
 			Name: c.name, Subject: "with", Base: "without", Seconds: 280,
 			What:    "16 KiB requests at 10 MB/s with acks=1 to the source, while a link " + c.while,
 			Metrics: append(latencyMetrics(), report.HeavyRate, report.HeavyBusy, report.FloorP50, report.FloorP99),
-		}, report.Goal{Metric: report.P99, AtMost: true, Value: c.goal, Floor: report.FloorP99}, c.run)
+		}, firnOS, report.Goal{Metric: report.P99, AtMost: true, Value: c.goal, Floor: report.FloorP99}, c.run)
 	}
 	add(report.Row{
 		Name: "link-idle", Subject: "link", Metrics: []report.Metric{report.IdleCPU}, Seconds: 120,
 		What: "CPU time over 20 s of a node with 10,000 linked partitions that have one record each and receive no more",
-	}, report.Goal{Metric: report.IdleCPU, Absolute: true, AtMost: true, Value: 2}, (*bench).linkIdleRow)
+	}, firnOS, report.Goal{Metric: report.IdleCPU, Absolute: true, AtMost: true, Value: 2}, (*bench).linkIdleRow)
 	return entries
 }
 
@@ -199,7 +199,7 @@ func (b *bench) linkFollowingRow(ctx context.Context, source *running) (report.R
 	return b.besideRow(ctx, source, b.linkWork(func(ctx context.Context, target *running, _ int64) (int64, error) {
 		records, err := source.records(ctx)
 		return math.MaxInt64, errors.Join(err, b.link(ctx, source, target, "", records), target.sync())
-	}), variant{})
+	}))
 }
 
 func (b *bench) linkCopyingRow(ctx context.Context, source *running) (report.Result, error) {
@@ -217,7 +217,7 @@ func (b *bench) linkCopyingRow(ctx context.Context, source *running) (report.Res
 			piled, records = backlog, records+linkPartitions*pile.Batches*pile.Batch.Records
 		}
 		return records, b.link(ctx, source, target, topic, 1)
-	}), variant{})
+	}))
 }
 
 func (b *bench) linkIdleRow(ctx context.Context, source *running) (result report.Result, err error) {

@@ -38,12 +38,6 @@ func packedRows() []entry {
 			})
 		}}
 	}
-	upload := func(codec record.Codec) sideOf {
-		return func(b *bench, ctx context.Context, t *tier, pack bool) (side, error) {
-			return b.uploadSide(ctx, t, codec, pack, b.options.effort.historyBytes/2)
-		}
-	}
-	const replays, uploads = "One consumer reads uncompressed batches from an S3 server", "Four partitions upload 64 MiB "
 	rates := []report.Metric{report.Rate, report.CPUPerGB}
 	return []entry{
 		row(report.Row{
@@ -53,18 +47,15 @@ func packedRows() []entry {
 			Metrics: []report.Metric{report.Stored}, Goals: []report.Goal{{Metric: report.Stored, AtMost: true, Value: 0.2}},
 		}, storeIs{}, (*bench).flightsSide),
 		row(report.Row{
-			Name: "packed-slow-replay", Seconds: 400, What: replays + " with 30 ms of added latency and 50 MB/s of bandwidth",
+			Name: "packed-slow-replay", Seconds: 400,
+			What: "One consumer reads uncompressed batches from an S3 server with 30 ms of added latency and 50 MB/s of " +
+				"bandwidth",
 			Metrics: rates, Goals: []report.Goal{{Metric: report.Rate, Value: 3}},
 		}, storeIs{slow: true, bytesPerSecond: 50e6}, (*bench).replaySide),
-		row(report.Row{Name: "packed-replay", Seconds: 120, What: replays, Metrics: rates}, storeIs{}, (*bench).replaySide),
 		row(report.Row{
-			Name: "packed-upload", Seconds: 250, What: uploads + "segments of uncompressed batches to an S3 server",
-			Metrics: rates,
-		}, storeIs{}, upload(record.None)),
-		row(report.Row{
-			Name: "packed-upload-zstd", Seconds: 150, What: uploads + "segments of zstd batches to an S3 server",
-			Metrics: rates, Goals: []report.Goal{{Metric: report.Rate, Value: 0.95}},
-		}, storeIs{}, upload(record.Zstd)),
+			Name: "packed-upload-zstd", Seconds: 150, Metrics: rates,
+			What: "Four partitions upload 64 MiB segments of zstd batches to an S3 server",
+		}, storeIs{}, (*bench).uploadSide),
 	}
 }
 
@@ -107,14 +98,14 @@ func plainBytes(p view.TierPartition) int64 {
 	return p.Bytes
 }
 
-// uploadSide uploads about so many bytes that were sealed before the topic was tiered. Each run uploads the same
+// uploadSide uploads segments that were sealed before the topic was tiered. Each run uploads the same
 // segments again: producing compressed batches takes far longer than uploading them.
-func (b *bench) uploadSide(ctx context.Context, t *tier, codec record.Codec, pack bool, bytes int64) (side, error) {
+func (b *bench) uploadSide(ctx context.Context, t *tier, pack bool) (side, error) {
 	topic, err := b.packedTopic(ctx, t, tierPartitions, pack, map[string]string{
 		"segment.bytes": fmt.Sprint(tierSegmentBytes), "remote.storage.enable": "false", // until it is timed
 	})
 	if err == nil {
-		_, err = b.fillVaried(ctx, t, topic, tierPartitions, codec, bytes)
+		_, err = b.fillVaried(ctx, t, topic, tierPartitions, record.Zstd, b.options.effort.historyBytes/2)
 	}
 	return side{
 		broker: t.running,

@@ -4,7 +4,6 @@ package main
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -24,34 +23,21 @@ import (
 
 	"github.com/firnlog/firn/integration/bench/report"
 	"github.com/firnlog/firn/integration/launch"
-	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/latency"
 	"github.com/firnlog/firn/internal/vfs"
-	"github.com/firnlog/firn/tiering/bulk"
 	"github.com/firnlog/firn/tiering/objectstore"
 	"github.com/firnlog/firn/tiering/objectstore/open"
 )
 
 // rawCommand is the argument by which this program, started on the broker's processor, uses an object store as
-// firn would, without a broker: what a replay and an upload are compared with.
+// firn would, without a broker: what a replay is compared with.
 const rawCommand = "raw"
 
 // rawWork is what it is told as JSON.
 type rawWork struct {
-	Store    string
-	Workers  int
-	Bytes    int64
-	PutBytes int64  // size of the objects to put; 0 reads those that are there
-	GetBytes int64  // size of the ranges; 0 is rangeBytes
-	Bulk     string // a topic to read in bulk, instead of ranges of whatever there is
-}
-
-// wants reports whether object i belongs to the work, after so many bytes are done.
-func (w rawWork) wants(i int, done int64) bool {
-	if w.PutBytes > 0 {
-		return int64(i)*w.PutBytes < w.Bytes
-	}
-	return done < w.Bytes
+	Store   string
+	Workers int
+	Bytes   int64
 }
 
 // rawDone is what it answers.
@@ -105,20 +91,14 @@ func runRaw(ctx context.Context, input io.Reader, output io.Writer) (err error) 
 		return err
 	}
 	defer func() { err = errors.Join(err, store.Close()) }()
-	if work.Bulk != "" {
-		return readBulk(ctx, store, work, output)
-	}
 	gets := &getTimes{times: latency.NewHistogram()}
-	one := getter(ctx, store, cmp.Or(work.GetBytes, rangeBytes), gets)
-	if work.PutBytes > 0 {
-		one = putter(store, work.PutBytes)
-	}
+	one := getter(ctx, store, gets)
 	var total atomic.Int64
 	began := time.Now()
 	group, ctx := errgroup.WithContext(ctx)
 	for worker := range work.Workers {
 		group.Go(func() error {
-			for i := 0; work.wants(i*work.Workers+worker, total.Load()); i++ {
+			for i := 0; total.Load() < work.Bytes; i++ {
 				n, err := one(ctx, i*work.Workers+worker)
 				if err != nil {
 					return err
@@ -150,12 +130,10 @@ func (g *getTimes) record(took time.Duration) {
 }
 
 // getter reads object i of all that are there, range by range.
-func getter(
-	ctx context.Context, store *objectstore.Store, size int64, gets *getTimes,
-) func(context.Context, int) (int64, error) {
+func getter(ctx context.Context, store *objectstore.Store, gets *getTimes) func(context.Context, int) (int64, error) {
 	var objects []objectstore.ObjectInfo
 	listed := store.List(ctx, "", "", func(info objectstore.ObjectInfo) error {
-		if info.Size >= size {
+		if info.Size >= rangeBytes {
 			objects = append(objects, info)
 		}
 		return nil
@@ -164,9 +142,9 @@ func getter(
 		if listed != nil || len(objects) == 0 {
 			return 0, errors.Join(errors.New("there are no objects to read"), listed)
 		}
-		object, buffer := objects[i%len(objects)], make([]byte, size)
-		for offset := int64(0); offset < object.Size; offset += size {
-			part := buffer[:min(size, object.Size-offset)]
+		object, buffer := objects[i%len(objects)], make([]byte, rangeBytes)
+		for offset := int64(0); offset < object.Size; offset += rangeBytes {
+			part := buffer[:min(rangeBytes, object.Size-offset)]
 			began := time.Now()
 			if _, err := store.Get(ctx, object.Key, offset, part); err != nil {
 				return 0, err
@@ -174,46 +152,5 @@ func getter(
 			gets.record(time.Since(began))
 		}
 		return object.Size, nil
-	}
-}
-
-// readBulk reads a topic in bulk, again and again. Whoever takes the batches counts their bytes.
-func readBulk(ctx context.Context, store *objectstore.Store, work rawWork, output io.Writer) error {
-	snapshot, err := bulk.FromBucket(ctx, store, kafka.UUID{}, work.Bulk)
-	if err != nil {
-		return err
-	}
-	reader := bulk.NewReader(bulk.Options{Bucket: store, Snapshot: snapshot, Concurrency: work.Workers})
-	done, began := rawDone{}, time.Now()
-	for done.Bytes < work.Bytes {
-		before := done.Bytes
-		err := bulk.Read(ctx, reader, snapshot.Ranges(), func(chunk *bulk.Chunk) (size int64, err error) {
-			for _, batch := range chunk.Batches {
-				size += int64(len(batch))
-			}
-			return size, nil
-		}, func(_ bulk.Delivered, size int64) error {
-			done.Bytes += size
-			return nil
-		})
-		if err != nil {
-			return err
-		}
-		if done.Bytes == before {
-			return fmt.Errorf("there is nothing of topic %s in the bucket", work.Bulk)
-		}
-	}
-	done.Seconds = time.Since(began).Seconds()
-	return json.NewEncoder(output).Encode(done)
-}
-
-// putter puts an object of a size under a new key.
-func putter(store *objectstore.Store, size int64) func(context.Context, int) (int64, error) {
-	data := make([]byte, size)
-	random := rand.NewChaCha8([32]byte{1})
-	_, _ = random.Read(data) // it never fails
-	return func(ctx context.Context, i int) (int64, error) {
-		key := "bench/" + strconv.Itoa(i)
-		return size, store.Put(ctx, key, bytes.NewReader(data), size, objectstore.PutOptions{})
 	}
 }

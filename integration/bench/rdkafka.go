@@ -31,22 +31,16 @@ func rdkafkaRows() []entry {
 			rdkafkaProducer(client{})),
 		row("rdkafka-producer-p500", "produces as in `rdkafka-producer-perf`, each record to a random one of 500 partitions",
 			rdkafkaProducer(client{partitions: 500}, "-X", "sticky.partitioning.linger.ms=0")),
-		// With a full queue it would rest for a second.
-		row("rdkafka-consumer-perf", "consumes 1 KiB records from one partition with queued.max.messages.kbytes=2097151",
-			rdkafka(client{reads: true}, "-C", "-o", "beginning", "-X", "queued.max.messages.kbytes=2097151")),
 	}
 }
 
 const rdkafkaRecordBytes = 1 << 10
 
+// rdkafkaProducer has a client's work done by rdkafka_performance, on the client's processor.
 func rdkafkaProducer(work client, args ...string) client {
-	return rdkafka(work, append([]string{
+	args = append([]string{
 		"-P", "-s", strconv.Itoa(rdkafkaRecordBytes), "-a", "1", "-X", "batch.size=131072", "-X", "linger.ms=5",
-	}, args...)...)
-}
-
-// rdkafka has a client's work done by rdkafka_performance, on the client's processor.
-func rdkafka(work client, args ...string) client {
+	}, args...)
 	work.recordBytes, work.least = rdkafkaRecordBytes, 300_000
 	work.run = func(ctx context.Context, b *bench, r *running, topic string, count int64) (report.Values, error) {
 		ctx, cancel := context.WithTimeout(ctx, 2*time.Minute) // it tries again for ever
@@ -69,7 +63,7 @@ func rdkafka(work client, args ...string) client {
 
 // rdkafkaRate is the messages a second in the last line of figures, which must tell of all of them.
 func rdkafkaRate(output string, count int64) (float64, error) {
-	done, err := lastNumber(output, `(\d+) (?:delivered \(|messages \(\d+ bytes\) consumed)`)
+	done, err := lastNumber(output, `(\d+) delivered \(`)
 	if err != nil {
 		return 0, err
 	}

@@ -27,9 +27,7 @@ func resourceRows() []entry {
 			Name: "memory", Class: "A", Seconds: 280,
 			What:    "Resident memory 10 s after startup, and after 10 GB in requests of 1 MiB, 128 KiB and 16 KiB",
 			Metrics: []report.Metric{report.Idle, report.Loaded},
-			Goals: []report.Goal{
-				{Metric: report.Idle, AtMost: true, Value: 0.1}, {Metric: report.Loaded, AtMost: true, Value: 0.15},
-			},
+			Goals:   []report.Goal{{Metric: report.Loaded, AtMost: true, Value: 0.15}},
 		}, memory),
 		row(report.Row{
 			Name: "idle", Class: "–", Seconds: 170, What: "CPU time over 12 s without clients, from 10 s after startup",

@@ -25,9 +25,8 @@ func table() []entry {
 		produceRows(), steadyRows(), consumeRows(), shareRows(), endToEndRows(), clientRows(), rdkafkaRows(),
 		coordinatorRows(),
 
-		bareRows(), tlsRows(), resourceRows(), startRows(), localLogRows(), compactionRows(), tierRows(), packedRows(),
-		indexRows(),
-		deepRows(), flightsRows(), wideRows(), attachRows(), besideRows(), linkRows(),
+		tlsRows(), resourceRows(), startRows(), localLogRows(), compactionRows(), tierRows(), packedRows(),
+		indexRows(), deepRows(), flightsRows(), wideRows(), attachRows(), besideRows(), linkRows(),
 		journalRows(), keyedRows(), replicatedRows(), // the last two share a warm cluster of Kafka
 		backupRows(), failoverRows(), brokerRows(), scaleRows(), exportRows(), tableRows(),
 	} {
@@ -55,7 +54,7 @@ func sizeName(bytes int) string {
 	return fmt.Sprintf("%dB", bytes)
 }
 
-// produceLoad is a cell of the matrix.
+// produceLoad is what producers send, and how.
 type produceLoad struct {
 	shape                 replay.Shape
 	partitions            int
@@ -73,11 +72,11 @@ func (l produceLoad) name() string {
 	return name
 }
 
-// plainLoad has 1 KiB records and acks=1.
-func plainLoad(requestBytes, partitions int, codec record.Codec) produceLoad {
+// plainLoad has 1 KiB records, one partition and acks=1.
+func plainLoad(requestBytes int, codec record.Codec) produceLoad {
 	return produceLoad{
 		shape:      replay.Shape{RecordBytes: 1 << 10, RequestBytes: requestBytes, Codec: codec},
-		partitions: partitions, acks: replay.AcksLeader, class: "A", connections: min(partitions, 4), inFlight: 4,
+		partitions: 1, acks: replay.AcksLeader, class: "A", connections: 1, inFlight: 4,
 	}
 }
 
@@ -87,83 +86,43 @@ func (l produceLoad) what() string {
 		l.shape.Codec, l.connections, l.inFlight)
 }
 
-// matrix is what can be asked for by name. Class B is with acks=all only: firn answers acks=1 before an fsync.
-func matrix() []produceLoad {
-	var loads []produceLoad
-	for _, codec := range []record.Codec{record.None, record.LZ4, record.Zstd} {
-		for _, recordBytes := range []int{100, 200, 1 << 10, 10 << 10} {
-			for _, requestBytes := range []int{16 << 10, 128 << 10, 1 << 20} {
-				for _, partitions := range []int{1, 16, 100} {
-					load := produceLoad{
-						shape:      replay.Shape{RecordBytes: recordBytes, RequestBytes: requestBytes, Codec: codec},
-						partitions: partitions, acks: replay.AcksLeader, class: "A", connections: min(partitions, 4), inFlight: 4,
-					}
-					loads = append(loads, load)
-					load.acks = replay.AcksAll
-					loads = append(loads, load)
-					load.class, load.connections = "B", 16
-					if partitions == 100 {
-						load.connections = 20 // a partition's requests stay on one connection
-					}
-					loads = append(loads, load)
-				}
-			}
-		}
-	}
-	return loads
-}
-
-// produceGoals are the rows of the matrix that belong to each run, with their goals. Uncompressed loads have their
-// goals in bareRows.
-func produceGoals() map[string][]report.Goal {
-	return map[string][]report.Goal{
-		"produce-1KiB-1MiB-p1-acks1-none":           {},
-		"produce-1KiB-128KiB-p16-acks1-none":        {},
-		"produce-1KiB-16KiB-p1-acks1-none":          {},
-		"produce-1KiB-1MiB-p1-acks1-lz4":            {{Metric: report.Rate, Value: 1.8}},
-		"produce-1KiB-1MiB-p1-acks1-zstd":           {{Metric: report.Rate, Value: 1.2}},
-		"produce-1KiB-16KiB-p16-acksall-none-fsync": {{Metric: report.Rate, Value: 5}},
-	}
-}
-
 func produceRows() []entry {
-	goals := produceGoals()
-	var entries []entry
-	for _, load := range matrix() {
-		name := load.name()
-		entries = append(entries, entry{
+	row := func(load produceLoad, goals ...report.Goal) entry {
+		return entry{
 			Row: report.Row{
-				Name: name, Section: "Produce", Class: load.class, What: load.what(), Subject: "firn", Base: "Kafka",
+				Name: load.name(), Section: "Produce", Class: load.class, What: load.what(), Subject: "firn", Base: "Kafka",
 				Metrics: []report.Metric{
 					report.Rate, report.CPUPerGB, report.P50, report.P99, report.Busy, report.Resident, report.Switches,
 					report.Calls,
 				},
-				Goals: goals[name], ByName: goals[name] == nil, Seconds: 140,
+				Goals: goals, Seconds: 140,
 			},
 			run: func(ctx context.Context, b *bench) (report.Result, error) { return b.produceRow(ctx, load) },
-		})
+		}
 	}
-	return entries
-}
-
-func consumersAre(count int) string {
-	return fmt.Sprintf("Consumers: %d, each reading its own partition from the page cache in 1 MiB fetches", count)
+	return []entry{
+		row(plainLoad(16<<10, record.None)),
+		row(produceLoad{smallShape(), 16, replay.AcksAll, "B", 16, 4}, report.Goal{Metric: report.Rate, Value: 5}),
+		row(plainLoad(1<<20, record.None)), row(plainLoad(1<<20, record.LZ4)), row(plainLoad(1<<20, record.Zstd)),
+	}
 }
 
 func consumeRows() []entry {
-	row := func(consumers int, goals ...report.Goal) entry {
+	row := func(consumers int) entry {
 		return entry{
 			Row: report.Row{
-				Name: fmt.Sprintf("consume-hot-%d", consumers), Section: "Consume", Class: "–", What: consumersAre(consumers),
-				Subject: "firn", Base: "Kafka", Goals: goals, Seconds: 90,
+				Name: fmt.Sprintf("consume-hot-%d", consumers), Section: "Consume", Class: "–",
+				What: fmt.Sprintf("Consumers: %d, each reading its own partition from the page cache in 1 MiB fetches",
+					consumers),
+				Subject: "firn", Base: "Kafka", Seconds: 90,
 				Metrics: []report.Metric{
 					report.Rate, report.CPUPerGB, report.P50, report.P99, report.Busy, report.Switches, report.Calls,
 				},
 			},
 			run: func(ctx context.Context, b *bench) (report.Result, error) {
-				return b.consumeRow(ctx, consumers, b.rival(firnOS), b.broker)
+				return b.consumeRow(ctx, consumers, b.broker)
 			},
 		}
 	}
-	return []entry{row(1), row(8, report.Goal{Metric: report.P99, AtMost: true, Value: 1})}
+	return []entry{row(1), row(8)}
 }

@@ -25,13 +25,6 @@ const scaleRuns = 2
 func scaleRows() []entry {
 	return []entry{{
 		Row: report.Row{
-			Name: "scale-failover", Section: scaleSection, Class: "B", Subject: "firn",
-			What:    "Like `failover-kill-controller-p1000`, but with 10,000 partitions",
-			Metrics: waitMetrics(), ByName: true, Seconds: 150,
-		},
-		run: largeFailover,
-	}, {
-		Row: report.Row{
 			Name: "scale-start", Section: scaleSection, Class: "A", Subject: "100,000 topics", Base: "one topic",
 			What: "Startup of a combined controller and broker with the metadata of 100,000 partitions, each with three " +
 				"replicas and ten remote segments. The partitions are simulated: they belong to 100 registered brokers that do " +
@@ -40,13 +33,6 @@ func scaleRows() []entry {
 		},
 		run: crowdedStarts,
 	}, moveRow()}
-}
-
-func largeFailover(ctx context.Context, b *bench) (report.Result, error) {
-	defer b.stopAll()
-	f := failover{fault: kill, ofController: true, partitions: int(10_000 * b.options.effort.scale)}
-	runs, err := f.runs(ctx, b, firnAuto, min(b.options.effort.blocks, scaleRuns))
-	return report.Result{Blocks: blocksOf(nil, runs)}, err
 }
 
 func crowdedStarts(ctx context.Context, b *bench) (report.Result, error) {

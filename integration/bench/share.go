@@ -23,24 +23,20 @@ const (
 )
 
 func shareRows() []entry {
-	var rows []entry
-	for _, maxBytes := range []int{1 << 20, 50 << 20} {
-		rows = append(rows, entry{
-			Row: report.Row{
-				Name: "consume-share-" + sizeName(maxBytes), Section: "Consume", Class: "A", Subject: "firn", Base: "Kafka",
-				What: "One franz-go share consumer accepts a backlog of 200 B records, 500 per fetch, with a fetch limit of " +
-					sizeName(maxBytes),
-				Metrics: []report.Metric{report.Messages, report.CPUPerGB, report.Busy},
-				Goals:   []report.Goal{{Metric: report.Messages, Value: 1}, {Metric: report.CPUPerGB, AtMost: true, Value: 0.5}},
-				Seconds: 200, ByName: true,
-			},
-			run: func(ctx context.Context, b *bench) (report.Result, error) { return b.shareRow(ctx, int32(maxBytes)) },
-		})
-	}
-	return rows
+	return []entry{{
+		Row: report.Row{
+			Name: "consume-share-50MiB", Section: "Consume", Class: "A", Subject: "firn", Base: "Kafka",
+			What: "One franz-go share consumer accepts a backlog of 200 B records, 500 per fetch, with a fetch limit of " +
+				"50 MiB",
+			Metrics: []report.Metric{report.Messages, report.CPUPerGB, report.Busy},
+			Goals:   []report.Goal{{Metric: report.Messages, Value: 1}, {Metric: report.CPUPerGB, AtMost: true, Value: 0.5}},
+			Seconds: 200, ByName: true,
+		},
+		run: func(ctx context.Context, b *bench) (report.Result, error) { return b.shareRow(ctx) },
+	}}
 }
 
-func (b *bench) shareRow(ctx context.Context, maxBytes int32) (report.Result, error) {
+func (b *bench) shareRow(ctx context.Context) (report.Result, error) {
 	shape := replay.Shape{RecordBytes: shareRecordBytes, RequestBytes: 16 << 10}
 	batch, err := b.events.Encode(shape, time.Now().UnixMilli(), 1)
 	if err != nil {
@@ -60,7 +56,7 @@ func (b *bench) shareRow(ctx context.Context, maxBytes int32) (report.Result, er
 		if err != nil {
 			return report.Result{}, err
 		}
-		consumer := &shareConsumer{broker: r, topic: topics[i], maxBytes: maxBytes}
+		consumer := &shareConsumer{broker: r, topic: topics[i]}
 		sides[i] = side{broker: r, before: consumer.join, run: consumer.run, after: consumer.leave, bounded: true}
 	}
 	result, err := b.compare(ctx, comparison{subject: sides[1], base: &sides[0], steady: report.Messages})
@@ -69,11 +65,10 @@ func (b *bench) shareRow(ctx context.Context, maxBytes int32) (report.Result, er
 
 // shareConsumer reads a topic from its start, in a new group for each run.
 type shareConsumer struct {
-	broker   *running
-	topic    string
-	maxBytes int32
-	runs     int
-	client   *kgo.Client
+	broker *running
+	topic  string
+	runs   int
+	client *kgo.Client
 }
 
 // join returns once the first records have arrived, so that a run does not measure the assignment.
@@ -97,7 +92,7 @@ func (c *shareConsumer) join(ctx context.Context) error {
 	}
 	if err == nil {
 		c.client, err = kgo.NewClient(kgo.SeedBrokers(c.broker.Address), kgo.ShareGroup(group), kgo.ConsumeTopics(c.topic),
-			kgo.ShareMaxRecords(500), kgo.FetchMaxBytes(c.maxBytes))
+			kgo.ShareMaxRecords(500), kgo.FetchMaxBytes(50<<20))
 	}
 	if err == nil {
 		_, err = c.accept(ctx, 1)

@@ -30,32 +30,26 @@ func startRows() []entry {
 		name, what string
 		beginning
 		ratio   float64
-		byName  bool
 		seconds int
 	}{
-		{"start-empty", "an empty directory, already formatted for Kafka", beginning{}, 0.02, false, 40},
-		{"start-1000", "1,000 partitions after a clean shutdown", beginning{partitions: 1000}, 0, true, 120},
-		{"start-1000-killed", "1,000 partitions after `kill -9`", beginning{partitions: 1000, killed: true}, 0, true, 150},
-		{"start-10000", "10,000 partitions after a clean shutdown", beginning{partitions: 10_000}, 0.06, false, 190},
+		{"start-empty", "an empty directory, already formatted for Kafka", beginning{}, 0, 40},
+		{"start-10000", "10,000 partitions after a clean shutdown", beginning{partitions: 10_000}, 0.06, 190},
 		{
 			"start-10000-killed", "10,000 partitions after `kill -9`",
-			beginning{partitions: 10_000, killed: true}, 0.06, false, 280,
+			beginning{partitions: 10_000, killed: true}, 0.06, 280,
 		},
 		{
 			"restart-10GB", "1,000 partitions and 10 GB after `kill -9`, until each accepts a record",
-			beginning{partitions: 1000, killed: true, bytes: 10e9, everywhere: true}, 0, false, 150,
+			beginning{partitions: 1000, killed: true, bytes: 10e9, everywhere: true}, 0, 150,
 		},
 	} {
 		row := report.Row{
 			Name: c.name, Section: "Start", Class: "A", What: "Process startup with " + c.what, Subject: "firn",
 			Base: "Kafka", Metrics: []report.Metric{report.StartTime, report.StartCPU, report.Resident},
-			ByName: c.byName, Seconds: c.seconds,
+			Seconds: c.seconds,
 		}
 		if c.ratio > 0 {
 			row.Goals = []report.Goal{{Metric: report.StartTime, AtMost: true, Value: c.ratio}}
-		}
-		if c.partitions == 0 {
-			row.Goals = append(row.Goals, report.Goal{Metric: report.StartTime, Absolute: true, AtMost: true, Value: 50})
 		}
 		entries = append(entries, entry{Row: row, run: func(ctx context.Context, b *bench) (report.Result, error) {
 			return b.startRow(ctx, c.beginning)

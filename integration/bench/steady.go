@@ -12,7 +12,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/firnlog/firn/broker/record"
-	"github.com/firnlog/firn/integration/bench/replay"
 	"github.com/firnlog/firn/integration/bench/report"
 )
 
@@ -26,43 +25,27 @@ const (
 	steadyRunUp = 500 * time.Millisecond
 )
 
-// steadyIs is added to the description of a load.
-const steadyIs = ". The log has 256 MB segments and retains 1.5 GB"
-
 func steadyRows() []entry {
 	row := func(name string, load produceLoad, goals ...report.Goal) entry {
 		return entry{
 			Row: report.Row{
 				Name: "steady-" + name, Section: "Produce with retention running", Class: load.class,
-				What: load.what() + steadyIs, Subject: "firn", Base: "Kafka", Goals: goals, Seconds: 120,
+				What:    load.what() + ". The log has 256 MB segments and retains 1.5 GB",
+				Subject: "firn", Base: "Kafka", Goals: goals, Seconds: 120,
 				Metrics: []report.Metric{report.Rate, report.CPUPerGB, report.P50, report.P99, report.Max, report.Busy},
 			},
-			run: func(ctx context.Context, b *bench) (report.Result, error) {
-				return b.steadyRow(ctx, load, b.rival(firnOS))
-			},
+			run: func(ctx context.Context, b *bench) (report.Result, error) { return b.steadyRow(ctx, load) },
 		}
 	}
 	return []entry{
-		row("16KiB", plainLoad(16<<10, 1, record.None)), row("1MiB", plainLoad(1<<20, 1, record.None)),
-		row("1MiB-lz4", plainLoad(1<<20, 1, record.LZ4), report.Goal{Metric: report.Rate, Value: 1.5}),
+		row("16KiB", plainLoad(16<<10, record.None)), row("1MiB", plainLoad(1<<20, record.None)),
+		row("1MiB-lz4", plainLoad(1<<20, record.LZ4), report.Goal{Metric: report.Rate, Value: 1.5}),
 	}
 }
 
-func (b *bench) steadyRow(ctx context.Context, load produceLoad, base brokerKind) (result report.Result, err error) {
-	sides := map[brokerKind]*side{}
+func (b *bench) steadyRow(ctx context.Context, load produceLoad) (result report.Result, err error) {
+	base, sides := b.rival(firnOS), map[brokerKind]*side{}
 	for _, kind := range []brokerKind{base, firnOS} {
-		if kind == bareKind {
-			var bare *bareServer
-			bare, err = b.startBare(ctx, replay.Bare{SegmentBytes: steadySegmentBytes, RetentionBytes: steadyRetentionBytes})
-			if err != nil {
-				return result, err
-			}
-			defer func() { err = errors.Join(err, bare.stop()) }()
-			if sides[kind], err = b.steadySide(ctx, bare.running, replay.BareTopic, load); err != nil {
-				return result, err
-			}
-			continue
-		}
 		var r *running
 		if kind == apacheKafka {
 			r, err = b.broker(ctx, kind)
@@ -121,9 +104,6 @@ func (b *bench) steadySide(ctx context.Context, r *running, topic string, load p
 
 // awaitRetention waits until no partition of a topic has more than so many bytes.
 func (r *running) awaitRetention(ctx context.Context, topic string, bytes int64) error {
-	if r.admin == nil { // a bare server removes its files at once
-		return nil
-	}
 	return every(ctx, 50*time.Millisecond, time.Minute, func(ctx context.Context) error {
 		dirs, err := r.admin.DescribeAllLogDirs(ctx, nil)
 		dirs.Each(func(dir kadm.DescribedLogDir) {

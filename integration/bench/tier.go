@@ -13,8 +13,6 @@ import (
 	"os"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
-
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/integration/bench/replay"
 	"github.com/firnlog/firn/integration/bench/report"
@@ -33,35 +31,6 @@ func tierRows() []entry {
 	}
 	return []entry{
 		row(report.Row{
-			Name: "bulk-1", Seconds: 100, ByName: true, // here the processor is the limit
-			What: "A bulk read of one partition, eight 8 MiB splits at a time, from an S3 server. The base is eight " +
-				"readers of 8 MiB ranges. Both run on the broker's core",
-			Subject: "bulk read", Base: "raw GET", Metrics: []report.Metric{report.Rate},
-		}, storeIs{partitions: 1}, (*bench).bulkRow),
-		row(report.Row{
-			Name: "cold-replay", Seconds: 120,
-			What: "Four consumers read remote segments from an S3 server. The base is four readers of 4 MiB ranges on the " +
-				"broker's core",
-			Subject: "replay", Base: "raw GET", Metrics: []report.Metric{report.Rate},
-			Goals: []report.Goal{{Metric: report.Rate, Value: 0.9}},
-		}, storeIs{partitions: tierPartitions}, func(b *bench, ctx context.Context, t *tier) (report.Result, error) {
-			return b.coldRow(ctx, t, tierPartitions)
-		}),
-		row(report.Row{
-			Name: "upload", Seconds: 200, ByName: true,
-			What: "Four partitions upload 64 MiB segments to an S3 server. The base is four concurrent 64 MiB PUTs from the " +
-				"broker's core",
-			Subject: "upload", Base: "raw PUT", Metrics: []report.Metric{report.Rate},
-			Goals: []report.Goal{{Metric: report.Rate, Value: 0.9}},
-		}, storeIs{}, (*bench).uploadRow),
-		row(report.Row{
-			Name: "slow-upload", Seconds: 200,
-			What: "Four partitions upload 64 MiB segments to an S3 server " + slowStoreIs + ". The base is four " +
-				"concurrent 64 MiB PUTs from the broker's core",
-			Subject: "upload", Base: "raw PUT", Metrics: []report.Metric{report.Rate},
-			Goals: []report.Goal{{Metric: report.Rate, Value: 0.9}},
-		}, storeIs{slow: true}, (*bench).uploadRow),
-		row(report.Row{
 			Name: "cold-first-byte", Seconds: 60,
 			What: "One consumer repeatedly fetches 128 KiB at an unread offset from an S3 server " +
 				slowStoreIs + ". The base is one reader of 4 MiB ranges on the broker's core",
@@ -73,9 +42,7 @@ func tierRows() []entry {
 				". The base is ten readers of 4 MiB ranges on the broker's core",
 			Subject: "replay", Base: "raw GET", Metrics: []report.Metric{report.Rate},
 			Goals: []report.Goal{{Metric: report.Rate, Value: 0.9}},
-		}, storeIs{slow: true, partitions: 16}, func(b *bench, ctx context.Context, t *tier) (report.Result, error) {
-			return b.coldRow(ctx, t, 10)
-		}),
+		}, storeIs{slow: true, partitions: 16}, (*bench).coldRow),
 	}
 }
 
@@ -249,27 +216,12 @@ func (b *bench) tierBatches(batch replay.Batch, partitions int) int64 {
 	return max(b.options.effort.historyBytes/int64(partitions), 2*tierSegmentBytes) / int64(len(batch.Data))
 }
 
-func (b *bench) coldRow(ctx context.Context, t *tier, readers int) (report.Result, error) {
+func (b *bench) coldRow(ctx context.Context, t *tier) (report.Result, error) {
 	fetch := t.cold
 	raw := side{run: func(ctx context.Context, bytes int64) (int64, report.Values, error) {
-		return b.raw(ctx, rawWork{Store: t.url(t.folder), Bytes: bytes, Workers: readers})
+		return b.raw(ctx, rawWork{Store: t.url(t.folder), Bytes: bytes, Workers: 10})
 	}}
 	return b.compare(ctx, comparison{subject: *fetchSide(t.running, fetch), base: &raw, steady: report.Rate})
-}
-
-// bulkRow reads what one partition has in the bucket without asking the broker.
-func (b *bench) bulkRow(ctx context.Context, t *tier) (report.Result, error) {
-	const readers, rangeBytes = 8, 8 << 20
-	fetch := t.cold
-	read := func(work rawWork) side {
-		work.Store, work.Workers, work.GetBytes = t.url(t.folder), readers, rangeBytes
-		return side{run: func(ctx context.Context, bytes int64) (int64, report.Values, error) {
-			work.Bytes = bytes
-			return b.raw(ctx, work)
-		}}
-	}
-	raw := read(rawWork{})
-	return b.compare(ctx, comparison{subject: read(rawWork{Bulk: fetch.Topic}), base: &raw, steady: report.Rate})
 }
 
 // firstByteRow reads single places, most of which are in no memory.
@@ -280,58 +232,6 @@ func (b *bench) firstByteRow(ctx context.Context, t *tier) (report.Result, error
 		return b.raw(ctx, rawWork{Store: t.url(t.folder), Bytes: bytes, Workers: 1})
 	}}
 	return b.compare(ctx, comparison{subject: *fetchSide(t.running, fetch), base: &raw, steady: report.P50})
-}
-
-// uploadRow copies what had been sealed before the topic was tiered.
-func (b *bench) uploadRow(ctx context.Context, t *tier) (report.Result, error) {
-	batch, err := b.events.Encode(largeShape(), time.Now().UnixMilli(), 1)
-	if err != nil {
-		return report.Result{}, err
-	}
-	// Both sides write the same number of new objects. Overwriting old ones would be cheaper for the S3 server.
-	objects := tierPartitions * (b.tierBatches(batch, tierPartitions) * int64(len(batch.Data)) / tierSegmentBytes)
-	raw := side{
-		before: func(context.Context) error { return t.sync() },
-		run: func(ctx context.Context, _ int64) (int64, report.Values, error) {
-			return b.raw(ctx, rawWork{
-				Store: t.url(b.topicName()), Bytes: objects * tierSegmentBytes, Workers: tierPartitions,
-				PutBytes: tierSegmentBytes,
-			})
-		},
-	}
-	var topic string
-	upload := side{
-		broker: t.running,
-		before: func(ctx context.Context) (err error) {
-			topic, err = b.packedTopic(ctx, t, tierPartitions, false, map[string]string{
-				"segment.bytes": fmt.Sprint(tierSegmentBytes), "remote.storage.enable": "false", // until it is timed
-			})
-			if err == nil {
-				err = t.fill(ctx, topic, tierPartitions, batch, b.tierBatches(batch, tierPartitions))
-			}
-			return errors.Join(err, t.sync())
-		},
-		run: func(ctx context.Context, _ int64) (int64, report.Values, error) {
-			began := time.Now()
-			changes := []kadm.AlterConfig{{Op: kadm.SetConfig, Name: "remote.storage.enable", Value: kadm.StringPtr("true")}}
-			if _, err := t.admin.AlterTopicConfigs(ctx, changes, topic); err != nil {
-				return 0, nil, err
-			}
-			copied, err := t.await(ctx, topic, tierPartitions, func(p view.TierPartition) bool {
-				return p.Segments > 0 && p.UploadLagBytes == 0
-			})
-			if err != nil {
-				return 0, nil, err
-			}
-			took, done := time.Since(began), int64(0)
-			for _, p := range copied {
-				done += p.Bytes
-			}
-			return done, report.Values{report.Rate: float64(done) / 1e6 / took.Seconds()}, nil
-		},
-		after: func(ctx context.Context) error { return t.drop(ctx, topic) },
-	}
-	return b.compare(ctx, comparison{subject: upload, base: &raw, steady: report.Rate})
 }
 
 // await asks for the state of a topic's partitions until all of them are as they should be.

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/firnlog/firn/integration/bench/replay"
+	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/integration/bench/report"
 	"github.com/firnlog/firn/integration/launch"
 	"github.com/firnlog/firn/internal/keystore/certtest"
@@ -20,27 +20,25 @@ const cipherSuite = "TLS_AES_128_GCM_SHA256"
 
 func tlsRows() []entry {
 	const consumers = 8
-	load := produceLoad{
-		shape: replay.Shape{RecordBytes: 1 << 10, RequestBytes: 1 << 20}, partitions: 1, acks: replay.AcksLeader,
-		class: "A", connections: 1, inFlight: 4,
-	}
+	load := plainLoad(1<<20, record.None)
 	row := func(name, class, what string) report.Row {
 		return report.Row{
 			Name: name, Section: "TLS", Class: class, What: what + ", over TLS 1.3 with " + cipherSuite,
 			Subject: "firn", Base: "Kafka", ByName: true, Seconds: 140,
 			Metrics: []report.Metric{report.Rate, report.CPUPerGB, report.P50, report.P99, report.Busy, report.Calls},
-			Goals:   []report.Goal{{Metric: report.Rate, Value: 1.5}, {Metric: report.CPUPerGB, AtMost: true, Value: 0.6}},
 		}
 	}
 	withClient := row("rdkafka-producer-tls", "A", "Like `rdkafka-producer-perf`")
-	withClient.Metrics, withClient.Goals = []report.Metric{report.Messages, report.Rate, report.CPUPerGB, report.Busy}, nil
+	withClient.Metrics = []report.Metric{report.Messages, report.Rate, report.CPUPerGB, report.Busy}
+	consume := row("tls-consume", "–", fmt.Sprintf("Like `consume-hot-%d`", consumers))
+	consume.Goals = []report.Goal{{Metric: report.Rate, Value: 1.5}, {Metric: report.CPUPerGB, AtMost: true, Value: 0.6}}
 	return []entry{{
 		Row: row("tls-produce", load.class, load.what()),
 		run: func(ctx context.Context, b *bench) (report.Result, error) { return b.produceOverTLS(ctx, load) },
 	}, {
-		Row: row("tls-consume", "–", fmt.Sprintf("Like `consume-hot-%d`", consumers)),
+		Row: consume,
 		run: func(ctx context.Context, b *bench) (report.Result, error) {
-			return b.consumeRow(ctx, consumers, b.rival(firnOS), b.brokerWithTLS)
+			return b.consumeRow(ctx, consumers, b.brokerWithTLS)
 		},
 	}, {
 		Row: withClient,

@@ -47,7 +47,7 @@ func wideRows() (entries []entry) {
 	for _, size := range []struct {
 		partitions, seconds int
 		seek, restore       float64 // the goals, in seconds
-	}{{500, 70, 2, 3}, {5000, 300, 20, 30}, {10_000, 600, 30, 30}} {
+	}{{500, 70, 2, 3}, {10_000, 600, 30, 30}} {
 		large := size.partitions > 500
 		add := func(name, what string, readsAll bool, of func(*bench, *coldTopic) side, goals ...report.Goal) {
 			baseIs := "The base reads one object of each partition"
@@ -70,9 +70,9 @@ func wideRows() (entries []entry) {
 				return b.compare(ctx, comparison{subject: of(b, t), base: base, once: large})
 			}))
 		}
-		add("consume", "One librdkafka consumer with its defaults reads", true, (*bench).wideConsumeSide,
-			report.Goal{Metric: report.Elapsed, AtMost: true, Value: 1.5}, atMost(report.PerObject, 1.05))
 		if !large {
+			add("consume", "One librdkafka consumer with its defaults reads", true, (*bench).wideConsumeSide,
+				report.Goal{Metric: report.Elapsed, AtMost: true, Value: 1.5}, atMost(report.PerObject, 1.05))
 			add("export", "`firn export` writes Parquet files of", true, (*bench).wideExportSide,
 				report.Goal{Metric: report.Elapsed, AtMost: true, Value: 2})
 		}

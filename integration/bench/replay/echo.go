@@ -15,10 +15,7 @@ const EchoTopic = "echo"
 
 // Echo is the least that a server can do for a Produce: it reads each request and answers that all is well. It closes
 // the listener and returns when the context ends.
-func Echo(ctx context.Context, listener net.Listener) error { return serveEach(ctx, listener, echo) }
-
-// serveEach serves the connections of a listener side by side, and closes all when the context ends.
-func serveEach(ctx context.Context, listener net.Listener, serve func(net.Conn)) error {
+func Echo(ctx context.Context, listener net.Listener) error {
 	var connections sync.WaitGroup
 	defer connections.Wait()
 	ctx, cancel := context.WithCancel(ctx)
@@ -35,21 +32,16 @@ func serveEach(ctx context.Context, listener net.Listener, serve func(net.Conn))
 		connections.Go(func() {
 			defer conn.Close()
 			defer context.AfterFunc(ctx, func() { conn.Close() })()
-			serve(conn)
+			echo(conn)
 		})
 	}
 }
 
-// producedWell is as much of an answer to Produce as this package reads, without an error.
-func producedWell(topic string) []byte {
-	answer := make([]byte, beforeProducedName+len(topic)+behindProducedName+2)
-	binary.BigEndian.PutUint32(answer, uint32(len(answer)-4))
-	return answer
-}
-
 // echo serves a connection until it fails, which its client reports.
 func echo(conn net.Conn) {
-	answer := producedWell(EchoTopic)
+	// As much of a response to Produce as this package reads, without an error.
+	answer := make([]byte, beforeProducedName+len(EchoTopic)+behindProducedName+2)
+	binary.BigEndian.PutUint32(answer, uint32(len(answer)-4))
 	requests := bufio.NewReaderSize(conn, 64<<10)
 	for {
 		size, err := requests.Peek(4)

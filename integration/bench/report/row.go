@@ -23,7 +23,7 @@ type Row struct {
 	Goals         []Goal
 	// Seconds are about how long a run takes.
 	Seconds int
-	// ByName rows belong to the matrix and run only when they are asked for.
+	// ByName rows run only when they are asked for.
 	ByName bool
 }
 
@@ -77,8 +77,7 @@ const (
 	Downloaded    Metric = "downloaded, MB"
 	PerStoredByte Metric = "downloaded ÷ stored bytes"
 
-	FirstRecord  Metric = "start to first record, ms"
-	IdleRequests Metric = "idle, requests/minute"
+	FirstRecord Metric = "start to first record, ms"
 
 	HeavyRate     Metric = "background work, MB/s"
 	HeavyBusy     Metric = "background work on the client's core, %"
