@@ -21,6 +21,7 @@ type beginning struct {
 	killed     bool  // before, instead of stopped
 	bytes      int64 // in the log
 	everywhere bool  // until all partitions take a record, not only one
+	byDefault  bool  // firn has its default flush policy, not os
 	settings   []string
 }
 
@@ -39,8 +40,9 @@ func startRows() []entry {
 			beginning{partitions: 10_000, killed: true}, 0.06, 280,
 		},
 		{
-			"restart-10GB", "1,000 partitions and 10 GB after `kill -9`, until each accepts a record",
-			beginning{partitions: 1000, killed: true, bytes: 10e9, everywhere: true}, 0, 150,
+			"restart-10GB", "1,000 partitions and 10 GB after `kill -9`, until each accepts a record. " +
+				"firn has its default flush policy, `auto`",
+			beginning{partitions: 1000, killed: true, bytes: 10e9, everywhere: true, byDefault: true}, 0, 150,
 		},
 	} {
 		row := report.Row{
@@ -70,9 +72,13 @@ func (b *bench) startRow(ctx context.Context, c beginning) (report.Result, error
 	}
 	c.partitions = int(float64(c.partitions) * b.options.effort.scale)
 	c.bytes = int64(float64(c.bytes) * b.options.effort.scale)
+	subject := firnOS
+	if c.byDefault {
+		subject = firnAuto
+	}
 	runs := map[brokerKind][]report.Values{}
-	for len(runs[firnOS]) < repeats { // starts on an empty directory alternate
-		for _, kind := range []brokerKind{b.rival(firnOS), firnOS} {
+	for len(runs[subject]) < repeats { // starts on an empty directory alternate
+		for _, kind := range []brokerKind{b.rival(subject), subject} {
 			values, err := b.startsOf(ctx, kind, c, repeats)
 			if err != nil {
 				return result, fmt.Errorf("%s: %w", kind, err)
@@ -82,7 +88,7 @@ func (b *bench) startRow(ctx context.Context, c beginning) (report.Result, error
 	}
 	for i := range repeats {
 		result.Blocks = append(result.Blocks, report.Block{
-			Base: runs[b.rival(firnOS)][i : i+1], Subject: runs[firnOS][i : i+1],
+			Base: runs[b.rival(subject)][i : i+1], Subject: runs[subject][i : i+1],
 		})
 	}
 	return result, nil
