@@ -72,6 +72,10 @@ func Parse(text string) (URL, error) {
 		}
 		return URL{}, fmt.Errorf("invalid object store URL (%w); use one of %s", err, Forms())
 	}
+	if strings.Contains(text, "#") { // a fragment would be ignored, so that the URL names another place
+		return URL{}, errors.New("the object store's URL must not contain #. Remove it and what follows, " +
+			"or write %23 if it is part of a name")
+	}
 	u := URL{*parsed}
 	if isAzureLocation(u.Scheme) {
 		if u, err = fromAzureLocation(u); err != nil {

@@ -30,6 +30,7 @@ func TestParseRejectsMistakesWithoutQuotingThem(t *testing.T) {
 	for _, text := range []string{
 		"", "AccountKey=topsecret", "gs://", "gs://topsecret@box", "https://box?sig=topsecret", "azure://box", "azure://box?account=a.example/x",
 		"abfss://box:topsecret@acme.dfs.core.windows.net", "abfss://acme.dfs.core.windows.net", "abfss://box@acme.dfs.example",
+		"file:///data/c#/bucket", "s3://box/p # topsecret", "s3://box/p#",
 	} {
 		if _, err := Parse(text); err == nil || strings.Contains(err.Error(), "topsecret") {
 			t.Errorf("%s: %v", text, err)
