@@ -162,3 +162,18 @@ func TestOnlyTheFetchOfAFollowerCanBeHurried(t *testing.T) {
 		decodeReply[*kmsg.FetchResponse](f.n, req, reply, 13)
 	})
 }
+
+func TestAWaitingFollowerGetsTheHighWatermarkAtTheEndOfItsWait(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFollower(t, 0)
+		f.append(0)
+		f.copy()
+		f.n.replicas.Pause()
+		time.AfterFunc(100*time.Millisecond, f.n.replicas.Resume)
+		begun := time.Now()
+		got := f.take(ask[*kmsg.FetchResponse](f.n, f.request(), 13))
+		if took := time.Since(begun); len(got) != 1 || got[0].HighWatermark != 1 || took != 500*time.Millisecond {
+			t.Errorf("after %v: %+v", took, got)
+		}
+	})
+}

@@ -202,7 +202,8 @@ func (f *Fetch) Results() []FetchResult {
 		return f.results
 	}
 	// Read again, because counting yields no records or epoch start offsets, and skips records that are being loaded.
-	if !f.nothing || f.beganCold {
+	// A follower's session may also have new high watermarks.
+	if !f.nothing || f.beganCold || f.params.Follower != nil && f.params.Session != nil {
 		f.look(f.read)
 	}
 	f.addCold(f.results)

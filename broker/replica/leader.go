@@ -81,7 +81,7 @@ func (p *Partition) commit(next progress) {
 	if committed := p.manager.options.Committed; committed != nil {
 		committed(p.topicPartition)
 	}
-	p.changed()
+	p.highWatermarkAdvanced()
 }
 
 // standing returns a partition's epoch, ISR, minimum ISR size and replica states, in the form that insync.Ledger takes.

@@ -268,10 +268,26 @@ func (f *subscribers) mark(who audience, into []*Session) []*Session {
 }
 
 // changed rechecks all delayed operations of the partition. The change must already be visible.
-func (p *Partition) changed() {
+func (p *Partition) changed() { p.changedFor(everybody) }
+
+// changedFor is like changed, but rechecks only the sessions that who selects.
+func (p *Partition) changedFor(who audience) {
 	p.changes.Add(1)
 	p.manager.waiters.Check(p)
-	p.wake(everybody)
+	p.wake(who)
+}
+
+// highWatermarkAdvanced is changed for a leader's high watermark. That completes a follower's fetch only with
+// Options.ReadByRack. Otherwise the partition is just queued for the response, because a recheck reads all queued
+// partitions, and n commits would cost n² reads.
+func (p *Partition) highWatermarkAdvanced() {
+	if p.manager.options.ReadByRack {
+		p.changed()
+		return
+	}
+	var few [8]*Session
+	p.subscribers.mark(replicas, few[:0])
+	p.changedFor(consumers)
 }
 
 // wake rechecks the partition's delayed fetches in the sessions that who selects, and all follower fetches without a

@@ -4,6 +4,8 @@ import (
 	"log/slog"
 	"slices"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"go.uber.org/goleak"
 
@@ -134,4 +136,36 @@ func TestTellingFollowersDoesNotAllocate(t *testing.T) {
 	}); allocations > 0 {
 		t.Errorf("%.0f allocations", allocations)
 	}
+}
+
+// rechecks is a waiting fetch that counts how often it is rechecked.
+type rechecks int
+
+func (r *rechecks) TryComplete() bool {
+	*r++
+	return false
+}
+
+func (*rechecks) Expire() {}
+
+func TestCommitsQueuePartitionsForAFollowerWithoutRecheckingItsFetch(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for _, isFollower := range []bool{false, true} {
+			m, partitions := somePartitions(100)
+			session := follow(partitions...)
+			session.settle(session.pending(nil))
+			session.follower.Store(isFollower)
+			session.waiting.Add(1)
+			var count rechecks
+			m.sessions.Watch(&count, time.Second, session.Session)
+			count = 0
+			for _, p := range partitions {
+				p.commit(progress{committed: true})
+			}
+			if queued := len(session.looks()); queued != len(partitions) || (count == 0) != isFollower {
+				t.Errorf("follower %t: %d partitions are queued after %d rechecks", isFollower, queued, count)
+			}
+			time.Sleep(2 * time.Second)
+		}
+	})
 }
