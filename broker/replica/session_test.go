@@ -3,6 +3,7 @@ package replica
 import (
 	"log/slog"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -139,10 +140,10 @@ func TestTellingFollowersDoesNotAllocate(t *testing.T) {
 }
 
 // rechecks is a waiting fetch that counts how often it is rechecked.
-type rechecks int
+type rechecks struct{ atomic.Int32 }
 
 func (r *rechecks) TryComplete() bool {
-	*r++
+	r.Add(1)
 	return false
 }
 
@@ -158,12 +159,12 @@ func TestCommitsQueuePartitionsForAFollowerWithoutRecheckingItsFetch(t *testing.
 			session.waiting.Add(1)
 			var count rechecks
 			m.sessions.Watch(&count, time.Second, session.Session)
-			count = 0
+			count.Store(0)
 			for _, p := range partitions {
 				p.commit(progress{committed: true})
 			}
-			if queued := len(session.looks()); queued != len(partitions) || (count == 0) != isFollower {
-				t.Errorf("follower %t: %d partitions are queued after %d rechecks", isFollower, queued, count)
+			if queued := len(session.looks()); queued != len(partitions) || (count.Load() == 0) != isFollower {
+				t.Errorf("follower %t: %d partitions are queued after %d rechecks", isFollower, queued, count.Load())
 			}
 			time.Sleep(2 * time.Second)
 		}
