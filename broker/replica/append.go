@@ -141,9 +141,7 @@ func (p *Partition) append(log *storage.Log, state *leadership, batch record.Bat
 	switch {
 	case !p.groupCommit():
 		p.advance()
-	case request.AwaitCommit:
-		// Manager.AwaitCommit requests the flush, so that the request's other partitions join the same sync.
-	case p.awaited():
+	case p.awaited() && !request.AwaitCommit: // Manager.AwaitCommit requests one flush for all partitions of a request
 		log.RequestFlush() // a long poll waits for the disk
 	}
 	return Appended{
