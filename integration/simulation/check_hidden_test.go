@@ -190,9 +190,15 @@ func (s *simulation) findKeptSince(earlier *image.Image) error {
 		now, found := img.PartitionByID(p.id)
 		topic, _ := img.TopicInfoByID(p.id.ID)
 		if found && p.Tier != nil && now.Tier.Start < p.Tier.VisibleStart() && now.Tier.Undo.Hides() &&
-			!settings.IsHeld(topic.Configs) {
+			!settings.IsHeld(topic.Configs) && !s.excuse("hidden-by-restore", isHiddenByRestore(now.Tier)) {
 			return fmt.Errorf("%v still hides %v at %d ms", p, now.Tier.Undo.Ranges(), img.ElapsedMs)
 		}
 	}
 	return nil
+}
+
+// isHiddenByRestore reports whether the oldest hidden records got the longest default wait when the elapsed time was 0.
+// Only a restore hides records before a cluster has run.
+func isHiddenByRestore(tier *image.TierState) bool {
+	return tier.Undo.Ranges()[0].DueMs == defaultUndoLimit.Milliseconds()
 }

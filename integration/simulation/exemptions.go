@@ -115,6 +115,7 @@ func ofTheBucket() []Exemption {
 		{"held-and-compacted", guarantee, "a held topic is read from a copy that was compacted further"},
 		{"dropped-records", guarantee, "an operator may end the wait of hidden records"},
 		{"unsure-last-upload", guarantee, "a deleted topic gets the longest wait if a restore interrupts its upload"},
+		{"hidden-by-restore", guarantee, "records that were deleted after the restored checkpoint get the longest wait"},
 		{"lost-last-upload", limit, "a deleted topic gets the longest wait if all logs for its last upload are lost"},
 		{"erased-key", limit, "erasing a key's newest value by offset makes an older value current again"},
 		{"erased-offset-reused", guarantee, "a record of a later leader epoch is not the one that was to be erased"},

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"math"
 	"slices"
 
 	"github.com/firnlog/firn/internal/epochs"
@@ -210,7 +209,7 @@ func (p *planner) applyPoint(topic *Topic, listed *checkpoint.Topic, link *image
 			if e.Problem == "" {
 				p.noteWatermark(partition, e.End)
 				partition.skipped.Start = max(partition.skipped.Start, e.Start)
-				partition.showFrom(e.Start, b.Point.Index > root.Index, undo, b.Point.At)
+				partition.showFrom(e.Start, b.Point.Index > root.Index, undo.MaxMs)
 			}
 		}
 		if reason != "" {
@@ -298,31 +297,14 @@ func (p *Partition) followRemoval(e *backup.Entry) {
 }
 
 // showFrom unhides the records from offset start on, which were visible at the restore point. If hides is true, it also
-// hides the records below start, for as long as the leader would at the point's time, atMs. The caller sets hides only
-// if the checkpoint is older than the restore point, because a newer checkpoint may reflect an undo.
-func (p *Partition) showFrom(start int64, hides bool, undo settings.Undo, atMs int64) {
+// hides the records below start, with waitMs left to undo their deletion. The caller sets hides only if the checkpoint
+// is older than the restore point, because a newer checkpoint may reflect an undo.
+func (p *Partition) showFrom(start int64, hides bool, waitMs int64) {
 	start = min(start, p.End)
 	p.Undo = p.Undo.Within(p.Start, start)
 	if hides && start > p.VisibleStart() {
-		waitMs := undo.WaitMs(atMs, p.oldestTimestamp(p.VisibleStart(), start))
 		p.Undo = p.Undo.WithHidden(image.HiddenRange{End: start, DueMs: waitMs})
 	}
-}
-
-// oldestTimestamp returns a time that is not after the oldest remote record in [from, to). It is negative if that is
-// unknown, and math.MaxInt64 if there are no records.
-func (p *Partition) oldestTimestamp(from, to int64) int64 {
-	oldest := int64(math.MaxInt64)
-	for _, item := range p.Items {
-		if s := item.Summary(); s.EndOffset > from && s.BaseOffset < to {
-			at := min(s.MinTimestamp, s.FirstAppendedAt) // a producer's clock may be ahead
-			if at < 0 {
-				at = max(s.MinTimestamp, s.FirstAppendedAt)
-			}
-			oldest = min(oldest, at)
-		}
-	}
-	return oldest
 }
 
 // recordsEnd returns End, excluding the transaction markers that a restore has appended.
