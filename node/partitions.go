@@ -253,6 +253,7 @@ func (p *partitions) logEvents(tier *tiering.Manager) storage.Events {
 			p.membership.member.Changed()
 			p.directories.failed()
 		},
+		LocalStartMoved: p.replicas.LocalStartMoved,
 	}
 }
 

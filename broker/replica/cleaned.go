@@ -89,6 +89,13 @@ func (p *Partition) CleanerMoved() {
 	}
 }
 
+// LocalStartMoved signals that a log's oldest local segments were deleted, which raises its cleaned offset too.
+func (m *Manager) LocalStartMoved(tp kafka.TopicPartition) {
+	if p, err := m.Partition(tp); err == nil && p.Config().CleanupCompact {
+		p.CleanerMoved()
+	}
+}
+
 // followerCleaned records the cleaned offset that a follower has reported in a leader epoch, and wakes the other
 // followers' fetches if it has changed.
 func (p *Partition) followerCleaned(follower kafka.BrokerID, epoch kafka.LeaderEpoch, offset int64) {

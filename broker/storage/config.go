@@ -110,4 +110,6 @@ type Events struct {
 	// Called when a segment is found corrupt or missing; the log stays online.
 	LogDamaged      func(tp kafka.TopicPartition)
 	DirectoryFailed func(dir string, err error)
+	// Called after the oldest local segments were deleted.
+	LocalStartMoved func(tp kafka.TopicPartition)
 }

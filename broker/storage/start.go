@@ -132,9 +132,18 @@ func (l *Log) SettledLocalStart() int64 {
 	return l.LocalLogStartOffset()
 }
 
-// moveLocalStart deletes the sealed segments below offset(), and returns them. The limit may change meanwhile, so it
-// calls offset again once truncations are excluded, and a last time under mu.
+// moveLocalStart calls deleteBelow, and reports the event without holding a lock.
 func (l *Log) moveLocalStart(offset func() int64, reason string) ([]*segment, error) {
+	dropped, err := l.deleteBelow(offset, reason)
+	if moved := l.env.events.LocalStartMoved; moved != nil && len(dropped) > 0 {
+		moved(l.topicPartition)
+	}
+	return dropped, err
+}
+
+// deleteBelow deletes the sealed segments below offset(), and returns them. The limit may change meanwhile, so it
+// calls offset again once truncations are excluded, and a last time under mu.
+func (l *Log) deleteBelow(offset func() int64, reason string) ([]*segment, error) {
 	if err := l.Err(); err != nil {
 		return nil, err
 	}
