@@ -264,6 +264,7 @@ func TestRestoreIsUnfinishedUntilOffsetsAreStored(t *testing.T) {
 		lost := loseCluster(s)
 		_, err := firn.Restore(s.Ctx(), s.Config(), firn.Dependencies{
 			Logger: slog.New(slog.DiscardHandler), PebbleFS: s.Disks.Metadata(), Bucket: s.Disks.Bucket,
+			Network: s.Network.Host(s.Host),
 			FS: vfs.NewFaulty(s.Disks.Files, func(op vfs.Op) error {
 				if op.Kind == vfs.OpWrite && strings.Contains(op.Name, kafka.GroupMetadataTopic) && strings.HasSuffix(op.Name, ".log") {
 					return syscall.ENOSPC
