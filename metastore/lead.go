@@ -3,6 +3,7 @@ package metastore
 import (
 	"context"
 	"encoding/binary"
+	"errors"
 	"log/slog"
 	"sync"
 	"time"
@@ -57,6 +58,9 @@ func (s *Store) follow(quorum *raft.Raft, leadership <-chan bool) {
 	}
 }
 
+// transferPoll is how often a new leader checks whether a leadership transfer, which blocks all commands, has ended.
+const transferPoll = 50 * time.Millisecond
+
 // takeOver prepares this node to act as the new leader, and reports whether it succeeded. It first waits until all
 // committed entries are applied.
 func (s *Store) takeOver(quorum *raft.Raft) bool {
@@ -65,6 +69,10 @@ func (s *Store) takeOver(quorum *raft.Raft) bool {
 	if err == nil {
 		s.publishController(s.options.NodeID, term)
 		err = s.nameCluster(quorum)
+	}
+	if errors.Is(err, raft.ErrLeadershipTransferInProgress) && s.pause(transferPoll) {
+		// If the transfer fails, this node stays the leader, and raft reports no change.
+		return !s.suspended.Load() && s.takeOver(quorum)
 	}
 	if err != nil {
 		s.lostLeadership("lost leadership of the metadata quorum before it was established", "err", err)

@@ -3,10 +3,15 @@ package metastore
 import (
 	"context"
 	"errors"
+	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/retry"
 	"github.com/firnlog/firn/metastore/command"
 )
 
@@ -53,6 +58,33 @@ func TestDecisionIsValidOnlyInItsTerm(t *testing.T) {
 		c.transfer(first.id)
 		decide("in a later term of the same node", term, ErrNotLeader)
 		decide("decided again", first.store.Image().ControllerTerm, nil)
+	})
+}
+
+func TestLeaderResumesAfterItsDiskStallsDuringAFailedTransfer(t *testing.T) {
+	inCluster(t, 3, func(t *testing.T, c *cluster) {
+		leader := c.startThree()
+		running, target := leader.store.raft.Load(), leader.id%3+1
+		term := running.CurrentTerm()
+		c.cut(leader.id, target)
+		voters := running.GetConfiguration().Configuration().Servers
+		to := voters[slices.IndexFunc(voters, func(voter raft.Server) bool { return voter.ID == serverID(target) })]
+		transfer := running.LeadershipTransferToServer(to.ID, to.Address)
+		for _, stalled := range []bool{true, false} {
+			synctest.Wait()
+			leader.store.suspended.Store(stalled)
+			retry.Wake(leader.store.suspension)
+		}
+		if err := transfer.Error(); err == nil {
+			t.Fatal("the transfer to an unreachable voter succeeded")
+		}
+		time.Sleep(time.Second)
+		if running.CurrentTerm() != term {
+			t.Fatal("an election has replaced the leader")
+		}
+		if _, err := leader.store.Propose(t.Context(), command.SetNextProducerID{AtLeast: 1}); err != nil {
+			t.Fatal(err)
+		}
 	})
 }
 
