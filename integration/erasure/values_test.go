@@ -48,6 +48,9 @@ func TestErasureByFieldFindsTheRowsOfAnIDThatTheTableConverts(t *testing.T) {
 		"decimal with a variable scale": {"field=payload.id.value", nil, []string{"schema=connect"},
 			connectRecord(`"type":"struct","name":"io.debezium.data.VariableScaleDecimal","fields":[`+
 				`{"field":"scale","type":"int32"},{"field":"value","type":"bytes"}]`, `{"scale":0,"value":%q}`)},
+		"decimal with a negative scale": {"field=payload.id.value", nil, []string{"schema=connect"},
+			connectRecord(`"type":"struct","name":"io.debezium.data.VariableScaleDecimal","fields":[`+
+				`{"field":"scale","type":"int32"},{"field":"value","type":"bytes"}]`, `{"scale":-2,"value":%q}`)},
 	} {
 		t.Run(name, func(t *testing.T) {
 			onOneNode(t, d.tables[0], func(e *erasing) {

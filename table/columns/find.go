@@ -160,6 +160,7 @@ func (f *Finder) anyIn(p *probe, rows *Rows, cell Cell, test func(term.Value) bo
 // appendUnscaled appends a decimal as Kafka Connect writes it: the two's complement of its digits, in base64. It leaves
 // out base64 that has only digits, as that of a negative decimal can, because those are another id.
 func appendUnscaled(dst []any, decimal string) []any {
+	decimal, _, _ = strings.Cut(decimal, "E") // logical.AppendDecimal writes a negative scale as an exponent
 	digits, valid := new(big.Int).SetString(strings.Replace(decimal, ".", "", 1), 10)
 	if !valid {
 		return dst
