@@ -17,7 +17,6 @@ import (
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/integration/machine"
 	"github.com/firnlog/firn/integration/testbed"
-	"github.com/firnlog/firn/internal/defect"
 	"github.com/firnlog/firn/internal/feature"
 )
 
@@ -88,10 +87,92 @@ func TestErasureByFieldFindsTheRowsOfANegativeDecimal(t *testing.T) {
 func TestErasureByFieldFindsTheRowsOfADecimalThatTheTableStoresAsText(t *testing.T) {
 	t.Run("by its number", func(t *testing.T) { eraseDecimal(t, 65, []byte{person}, "42") })
 	t.Run("by its base64", func(t *testing.T) {
-		if defect.Expect(t, "a text column does not show that it has decimals", `the marker is in .*\.parquet`) {
-			return
+		onOneNode(t, "schema=connect", func(e *erasing) {
+			write := connectRecord(wideDecimal(0), "%q")
+			e.send("t", write(0, person, testbed.ErasedKey), write(1, 1, "kept"))
+			e.AwaitRows("web.t", 2)
+			e.eraseWithText("field=payload.id", "Kg==", "42")
+		})
+	})
+}
+
+func wideDecimal(scale int) string {
+	return fmt.Sprintf(`"type":"bytes","name":"org.apache.kafka.connect.data.Decimal",`+
+		`"parameters":{"scale":"%d","connect.decimal.precision":"65"}`, scale)
+}
+
+// eraseWithText expects that an id is refused, and that it erases one record and one row together with its text.
+func (e *erasing) eraseWithText(query, id, text string) {
+	e.Helper()
+	e.post(1, view.PathErasureDryRun+"/t?"+query, id, 200, `"records":1,`, "as the table shows it")
+	e.post(1, view.PathErase+"/t?"+query, id, 409, "stores the decimal field", "as the table shows it")
+	e.eraseThrough(1, query, id+"\n"+text)
+	testbed.ExpectWords(e.T, e.awaitAll(), `"records":1,`, `"table_rows":1,`)
+}
+
+// The person's id is 0.50, and the other one is 0.51.
+func TestErasureByFieldNeedsAllDecimalPlacesOfADecimalThatTheTableStoresAsText(t *testing.T) {
+	avro := func(idType string, id func(unscaled byte) []byte) dialect {
+		return dialect{"field=id", []sr.Schema{{Schema: avroRecord("r", `{"name":"id","type":`+idType+`}`)}},
+			[]string{"schema=registry"}, func(_, unscaled int, note string) *kgo.Record {
+				return framed(1, avroText(note), id(byte(unscaled)))
+			}}
+	}
+	const wide = `{"type":"bytes","logicalType":"decimal","precision":65,"scale":2}`
+	for name, c := range map[string]struct {
+		dialect
+		id string
+	}{
+		"avro":          {avro(wide, func(n byte) []byte { return []byte{2, n} }), "0.5"},
+		"avro optional": {avro(`["null",`+wide+`]`, func(n byte) []byte { return []byte{2, 2, n} }), "0.5"},
+		"avro big-decimal": {avro(`{"type":"bytes","logicalType":"big-decimal"}`,
+			func(n byte) []byte { return []byte{6, 2, n, 4} }), "0.5"},
+		"connect": {dialect{"field=payload.id", nil, []string{"schema=connect"},
+			connectRecord(wideDecimal(2), "%q")}, "Mg=="},
+		"connect number": {dialect{"field=payload.id", nil, []string{"schema=connect"},
+			func(_, id int, note string) *kgo.Record {
+				return connectRecord(wideDecimal(2), fmt.Sprintf("0.%d%%.0s", id))(0, id, note)
+			}}, "0.5"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			onOneNode(t, c.tables[0], func(e *erasing) {
+				e.register(c.schemas...)
+				e.send("t", c.write(0, 50, testbed.ErasedKey), c.write(1, 51, "kept"))
+				e.AwaitRows("web.t", 2)
+				e.eraseWithText(c.query, c.id, "0.50")
+			})
+		})
+	}
+}
+
+func TestErasureByFieldTakesNoStringForADecimal(t *testing.T) {
+	onOneNode(t, "schema=connect", func(e *erasing) {
+		write := func(id, note string) *kgo.Record {
+			return jsonRecord(`{"schema":{"type":"struct","fields":[{"field":"note","type":"string"},`+
+				`{"field":"id","type":"string"},{"field":"sum",%s}]},"payload":{"note":%q,"id":%q,"sum":"Kg=="}}`,
+				wideDecimal(0), note, id)
 		}
-		eraseDecimal(t, 65, []byte{person}, "")
+		e.send("t", write("Kg==", testbed.ErasedKey), write("1.5", testbed.ErasedKey), write("42", ""), write("1.50", ""))
+		e.AwaitRows("web.t", 4)
+		e.eraseThrough(1, "field=payload.id", "Kg==\n1.5")
+		testbed.ExpectWords(t, e.awaitAll(), `"records":2,`, `"table_rows":2,`)
+	})
+}
+
+func TestErasureByFieldNamesTheOlderRowsOfADecimalThatTheTableStoresAsText(t *testing.T) {
+	onOneNode(t, "schema=connect", func(e *erasing) {
+		write := connectRecord(wideDecimal(0), "%q")
+		for i, id := range []int{person, 1} {
+			e.send("t", write(i, id, ""))
+			e.ExpectResponse(1, "POST "+view.PathHistory+"/t/seal", 200)
+			e.Within(5*time.Minute, "the record is uploaded", func() bool { return len(e.segmentKeys()) > i })
+		}
+		e.AwaitRows("web.t", 2)
+		e.Must(e.DeleteBelow(1))
+		e.ExpectResponse(1, "POST "+view.PathUndoDrop+"/t", 200)
+		e.Sleep(time.Minute)
+		e.eraseThrough(1, "field=payload.id", "Kg==")
+		testbed.ExpectWords(t, e.awaitAll(), "older rows of table web.t whose decimal payload.id is not listed")
 	})
 }
 

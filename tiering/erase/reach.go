@@ -122,9 +122,9 @@ func (r *Eraser) noteReach(x *Examined) {
 		x.Unreached = append(slices.Clip(x.Unreached), copies)
 		x.Notes = append(slices.Clip(x.Notes), "The erasure does not reach "+copies+". "+advice)
 	}
+	compacts := r.isCompacted(x.img, x.topic.ID) && export.Mode == "append"
 	if x.List.ByOffset() {
 		const advice = "To remove all that concerns a person, erase by key, field or header."
-		compacts := r.isCompacted(x.img, x.topic.ID) && export.Mode == "append"
 		if export.Table != "" && (compacts || x.hasOlderRows()) {
 			miss("older rows of table "+export.Table+" at other offsets, which a search of the topic no longer finds", advice)
 		}
@@ -145,6 +145,10 @@ func (r *Eraser) noteReach(x *Examined) {
 			if s.Reused {
 				miss("rows of table "+export.Table+" that have the field only in a column for its reused name "+
 					term.Term{Path: s.Path}.Field(), "Check the table afterwards.")
+			}
+			if asText, _ := x.List.TextDecimal(s.Path); asText && convertsDecimals(export) && (compacts || x.hasOlderRows()) {
+				miss("older rows of table "+export.Table+" whose decimal "+term.Term{Path: s.Path}.Field()+
+					" is not listed as the table shows it", "To reach them, "+listDecimals+".")
 			}
 		}
 	}
