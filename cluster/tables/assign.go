@@ -30,7 +30,7 @@ func assigned(img *image.Image, broker kafka.BrokerID, config Config) (tables []
 			table.Erasure = dueErasure(img, topic, export.Table)
 			table.FormerWarehouse = config.formerWarehouse(img, topic, export.Table)
 			if attachment, found := img.Attachment(topic.Source); found {
-				table.SourceStore, table.SourceSchemas = attachment.URL, img.HasSourceSchemas(topic.Name)
+				table.SourceStore, table.SourceSchemas = storedURL(attachment.URL), img.HasSourceSchemas(topic.Name)
 			}
 			tables = append(tables, table)
 		}

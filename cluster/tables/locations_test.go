@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/image"
 )
@@ -62,5 +63,28 @@ func TestOnlyTheLastWriterFollowsATableToAFormerWarehouse(t *testing.T) {
 		if (got == c.warehouse) != c.follows {
 			t.Errorf("%s: the former warehouse is %q", name, got)
 		}
+	}
+}
+
+// Release 0.7 stored the URLs of warehouses and attachments as they were written, and ignored a fragment.
+func TestStoredURLsWithAFragmentKeepTheirPlace(t *testing.T) {
+	const lake = "s3://lake/a?endpoint=http://live"
+	config, source := Config{Store: "s3://firn", Warehouse: lake}, kafka.UUID{1}
+	img := image.Empty().WithAttachment(&image.Attachment{Cluster: source, URL: "s3://source#eu"})
+	known := settings.TableLocation{Table: "a.b", UUID: "1", Warehouse: lake + "#b", Writer: config.writer(img)}
+	img = img.WithTopic(&image.Topic{
+		ID: kafka.TopicID{2}, Name: "t", Source: source, Partitions: []*image.Partition{{Leader: 1}},
+		Configs: map[string]string{
+			settings.ExportTable: known.Table, settings.ExportLocations: settings.TableLocations{known}.Encode(),
+		},
+	})
+	for warehouse, former := range map[string]string{lake: "", "s3://other": lake} {
+		config.Warehouse = warehouse
+		if got := assigned(img, 1, config)[0]; got.FormerWarehouse != former || got.SourceStore != "s3://source" {
+			t.Errorf("with %s, the former warehouse is %q and the source %q", warehouse, got.FormerWarehouse, got.SourceStore)
+		}
+	}
+	if err := checkLocation(known, settings.TableLocation{Warehouse: lake}, Table{}, false); err != nil {
+		t.Errorf("a deleted table cannot start again in its warehouse: %v", err)
 	}
 }

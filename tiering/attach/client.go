@@ -76,7 +76,7 @@ func (c Client) Attach(ctx context.Context, request Request) (Status, error) {
 // ensure attaches all topics of the cluster in the store at url, unless that cluster is already attached.
 func (c Client) ensure(ctx context.Context, url string) error {
 	for _, a := range c.Controller.Image().Attachments() {
-		if a.URL == url {
+		if urlOf(a) == url {
 			return nil
 		}
 	}

@@ -239,6 +239,7 @@ func readPlanArgument(name string) (named printedPlan, err error) {
 	if decodePlanName(textfile.NewReader(file), &named) != nil || named.ID == "" || named.To+named.Catalog == "" {
 		return named, fmt.Errorf("%s is not the JSON that `firn export plan` prints, saved as UTF-8", name)
 	}
+	named.To, _, _ = strings.Cut(named.To, "#") // release 0.7 printed a fragment, but ignored it
 	return named, nil
 }
 

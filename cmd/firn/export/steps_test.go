@@ -82,3 +82,14 @@ func TestStepsRenewThePinOfTheirPlan(t *testing.T) {
 	c.export("run out --split 0", 0, "the pin has expired or was removed")
 	c.export("commit out", 0, "2 rows")
 }
+
+// Release 0.7 printed the destination of a plan with its fragment, which it ignored.
+func TestStepsIgnoreAFragmentOnlyInAPrintedPlan(t *testing.T) {
+	name := t.TempDir() + "/plan.json"
+	must(t, os.WriteFile(name, []byte(`{"id":"a","to":"s3://b/c%23#d","topic":"t"}`), 0o644))
+	for argument, want := range map[string]string{name: "s3://b/c%23", "s3://b/c#d": "s3://b/c#d"} {
+		if named, err := readPlanArgument(argument); err != nil || named.To != want {
+			t.Errorf("%s: %q, %v", argument, named.To, err)
+		}
+	}
+}

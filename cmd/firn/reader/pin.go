@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/firnlog/firn/admin/view"
@@ -119,7 +120,7 @@ func (p *Pin) Open(store string) (snapshot *bulk.Snapshot, url string, err error
 		return nil, "", fmt.Errorf("parse the pin: %w", err)
 	}
 	if store == "" || store == StoreOfBroker {
-		store = p.Held.Store
+		store, _, _ = strings.Cut(p.Held.Store, "#") // 0.7 stored fragments in attachments and plans, but ignored them
 	}
 	if store == "" {
 		return nil, "", errors.New("the broker did not report its object store: use --from-bucket URL")
