@@ -63,8 +63,11 @@ func eachObject(ctx context.Context, place string, visit func(bucketObject) erro
 		err = eachLocalObject(place, counting)
 		return found, err
 	}
-	location, err := url.Parse(place)
-	if err == nil && location.Scheme == "file" && location.Host == "" {
+	location, err := storeurl.Parse(place)
+	if err != nil {
+		return 0, err
+	}
+	if location.Scheme == storeurl.File {
 		err = eachLocalObject(location.Path, counting)
 	} else {
 		err = eachRemoteObject(ctx, place, counting)

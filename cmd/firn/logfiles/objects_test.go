@@ -2,7 +2,10 @@ package logfiles
 
 import (
 	"bytes"
+	"os"
+	"strings"
 	"testing"
+	"testing/fstest"
 )
 
 func TestAnObjectIsReadInBlocks(t *testing.T) {
@@ -30,5 +33,27 @@ func TestAnObjectIsReadInBlocks(t *testing.T) {
 	}
 	if n, err := reader.ReadAt(make([]byte, 10), int64(len(content))-4); n != 4 || err == nil {
 		t.Errorf("past the end: %d, %v", n, err)
+	}
+}
+
+func TestAURLWithAFragmentIsRejected(t *testing.T) {
+	dir := t.TempDir()
+	for _, name := range []string{"c", "c#"} {
+		if err := os.CopyFS(dir+"/"+name, fstest.MapFS{"a.seg": {}}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for place, rejected := range map[string]bool{
+		"file://" + dir + "/c#/": true, "file://" + dir + "/c#": true, "file://" + dir + "/c%23/": false, dir + "/c#": false,
+	} {
+		found, err := eachObject(t.Context(), place, func(object bucketObject) error {
+			if !strings.Contains(object.name, "c#") {
+				t.Errorf("%s leads to %s", place, object.name)
+			}
+			return nil
+		})
+		if rejected && (err == nil || !strings.Contains(err.Error(), "must not contain #")) || !rejected && found != 1 {
+			t.Errorf("%s: %d objects, %v", place, found, err)
+		}
 	}
 }
