@@ -60,7 +60,7 @@ func (r *restoration) buildOn(ctx context.Context, parts *lifecycle.Parts, files
 		return err
 	}
 	for _, step := range []func() error{
-		func() error { return r.checkErasures(b.Meta.Image()) },
+		func() error { return r.checkLevel(b.Meta.Image()) },
 		func() error { return r.checkOwnBucket(ctx, b) },
 		func() error { return r.claim(ctx) },
 		func() error { return r.recordChoice(ctx) },
@@ -176,6 +176,21 @@ func (r *restoration) checkTarget(img *image.Image) error {
 			return fmt.Errorf("topic %s was already restored to this node and then deleted: start the node and bring it "+
 				"back with `firn undo topic %s`", topic.Name, deleted.Topic.Name)
 		}
+	}
+	return nil
+}
+
+// level returns the feature level that the restored topics need.
+func (r *restoration) level() int16 { return min(r.plan.FeatureLevel(), knownLevel(r.files.Features)) }
+
+// checkLevel returns an error if an existing node is below the level of the old cluster, whose objects, settings and
+// erasures may have formats that the node's level excludes. It must run before the restore marks the node, which cannot
+// start, and so cannot raise its level, until the restore is done.
+func (r *restoration) checkLevel(target *image.Image) error {
+	if needed := r.level(); r.existing && !target.Supports(needed) {
+		return fmt.Errorf("the topics of cluster %s need feature level %d, but this node is at level %d: start the node, "+
+			"run `%s` and stop it again, or restore into other directories", r.plan.Cluster.Hex(), needed,
+			target.FeatureLevel(command.Feature), command.RaiseCommand(needed))
 	}
 	return nil
 }

@@ -19,7 +19,7 @@ import (
 func (r *restoration) restoreSettings(ctx context.Context, b *base.Base) error {
 	t := restoreTarget(ctx, b, r.plan)
 	if !r.existing {
-		t.level = min(r.plan.Checkpoint.FeatureLevel, knownLevel(r.files.Features))
+		t.level = r.level()
 		return t.restore(settingsStep)
 	}
 	err := takeProducerIDs(t)
