@@ -95,21 +95,19 @@ func (s *Store) fellowVoters(running *raft.Raft) []quorum.Server {
 //
 // The metadata does not record the health of dedicated controllers. The leadership therefore goes to the voter with the
 // next id, which passes it on if it is unhealthy too. If it returns within transferPause, all voters are presumed
-// unhealthy, and this node keeps it until the metadata shows a healthy voter.
+// unhealthy, and this node keeps it until that pause has ended or the metadata shows a healthy voter.
 func (s *Store) yield(running *raft.Raft) {
 	if s.options.Cluster == nil {
 		return
 	}
-	transferred := false // leadership was transferred since this node became unhealthy
-	var last time.Time   // the time of the last transfer
+	var last time.Time // the time of the last transfer
 	for wait, failures := stall.Interval, 0; s.pause(wait); {
 		wait = stall.Interval
 		unhealthy := s.unhealthy.Load()
 		var successors []quorum.Server
 		var reason string
 		if time.Since(last) >= transferPause {
-			transferred = transferred && unhealthy && s.leads.Load()
-			successors, reason = s.successors(running, unhealthy && !transferred)
+			successors, reason = s.successors(running, unhealthy)
 		}
 		if len(successors) == 0 && unhealthy {
 			successors, reason = s.successors(running, true)
@@ -130,7 +128,7 @@ func (s *Store) yield(running *raft.Raft) {
 			wait, failures = transferRetry, failures+1
 			continue
 		}
-		wait, failures, transferred, last = transferRetry, 0, unhealthy, time.Now()
+		wait, failures, last = transferRetry, 0, time.Now()
 	}
 }
 

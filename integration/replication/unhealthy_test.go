@@ -309,6 +309,25 @@ func TestUnhealthyVotersYieldToHealthyOne(t *testing.T) {
 	})
 }
 
+// The metadata does not show that a dedicated controller is healthy again.
+func TestUnhealthyDedicatedControllerYieldsOnceAnotherHasRecovered(t *testing.T) {
+	testbed.InCluster(t, 1, 3, []string{reserveOf8MiB}, func(c *testbed.Cluster) {
+		c.ControllersOnly([]int{1, 2, 3}, 4)
+		c.Begin(1, 2, 3, 4)
+		c.Sleep(5 * time.Second)
+		for id := 1; id <= 3; id++ {
+			c.Members[id].Disks.Files.SetFreeBytes(6 << 20)
+		}
+		c.Sleep(40 * time.Second) // the leadership has been with each of them
+		healthy := c.ControllerOf(4)%3 + 1
+		c.Members[healthy].Disks.Files.SetFreeBytes(1 << 40)
+		c.Sleep(time.Minute)
+		if leader := c.ControllerOf(4); leader != healthy {
+			t.Errorf("node %d is the controller, and only node %d is healthy", leader, healthy)
+		}
+	})
+}
+
 // A job that got an outdated offset would repeat the work that it has committed with the next coordinator.
 func TestIsolatedCoordinatorRejectsRequestsForStableOffsets(t *testing.T) {
 	testbed.InCluster(t, 1, 3, nil, func(c *testbed.Cluster) {
