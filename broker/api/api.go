@@ -202,14 +202,18 @@ func now(req *wire.Request, body kmsg.Response) wire.Reply {
 }
 
 // later returns a reply whose response is built by finish. finish runs on the connection's writer goroutine, where it
-// may wait for the metastore or the object store. It must not use the request's frame.
+// may wait for the metastore or the object store. It must not use the request's frame. If it returns nil, the
+// connection is closed without a response.
 func later(req *wire.Request, finish func(ctx context.Context) kmsg.Response) wire.Reply {
 	version, correlationID, ctx := req.Version, req.CorrelationID, req.Conn.Context
 	if req.ControllerTerm != 0 {
 		ctx = command.InTerm(ctx, req.ControllerTerm)
 	}
 	return wire.Reply{Finish: func() *wire.Response {
-		return wire.EncodeResponse(version, correlationID, finish(ctx))
+		if body := finish(ctx); body != nil {
+			return wire.EncodeResponse(version, correlationID, body)
+		}
+		return nil
 	}}
 }
 

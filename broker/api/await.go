@@ -26,9 +26,8 @@ func await(req *wire.Request, promised *promise) wire.Reply {
 
 // awaitAll returns a reply that waits for several promises and merges their results. The reply counts as ready
 // once promised[0] resolves; the connection's writer then waits for the rest, which resolve at about the same time. A
-// client that disconnects gets no response.
+// connection that either side closes meanwhile gets no response.
 func awaitAll[T any](req *wire.Request, promised []*coordinator.Promise[T], merge func([]T) kmsg.Response) wire.Reply {
-	key := req.Key
 	reply := later(req, func(ctx context.Context) kmsg.Response {
 		bodies := make([]T, len(promised))
 		for i, one := range promised {
@@ -36,7 +35,7 @@ func awaitAll[T any](req *wire.Request, promised []*coordinator.Promise[T], merg
 			case <-one.Done():
 				bodies[i] = one.Value()
 			case <-ctx.Done():
-				return kmsg.ResponseForKey(key) // the client has disconnected
+				return nil // the socket may still be open, and an empty response would look like a success
 			}
 		}
 		return merge(bodies)

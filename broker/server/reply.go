@@ -5,7 +5,7 @@ import (
 	"errors"
 )
 
-// errNoResponse indicates a bug in a handler: a reply that needs a response has none.
+// errNoResponse means that a handler has given up on a reply, as it does when the connection is closing.
 var errNoResponse = errors.New("the handler returned no response")
 
 // responseReservation is the memory reserved for a response before its size is known. Once the response is built, its
