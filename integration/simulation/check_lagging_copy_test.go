@@ -359,7 +359,10 @@ func (c *laggingCopy) expectNothingReused(a *actor, img *image.Image) {
 			if got, _ := img.PartitionByID(kafka.TopicIDPartition{ID: now.ID, Partition: id.Partition}); got.Tier != nil {
 				next = max(got.Tier.End, got.Tier.Ceiling)
 			}
-			if used := max(shown[id], p.Watermark.Offset, p.Ceiling); next < used {
+			disabled := c.chosen.Root.Key() > c.readable[0].Root.Key() && !settings.IsTiered(now.Configs) &&
+				!promisesNewOffsets(c.chosen, id)
+			if used := max(shown[id], p.Watermark.Offset, p.Ceiling); next < used &&
+				!a.excuse("copy-unreadable-checkpoint", disabled) {
 				a.failf("%s-%d continues at offset %d, and the copy shows the offsets below %d", t.Name, i, next, used)
 			}
 		}

@@ -29,7 +29,7 @@ func sameLineage(a *actor) {
 			var err error
 			for _, r := range p.replicas {
 				if err == nil && slices.Contains(p.ISR, r.broker()) && !r.on.frozen() {
-					err = compareLineage(leader, r, p.topic == linkedTable)
+					err = a.compareLineage(p.placed, leader, r)
 				}
 			}
 			if last := compared.of(p.placed); err == nil && *last != p.Epoch && a.seesBucket(leader.process, p.id) {
@@ -68,9 +68,9 @@ func (r seenReplica) firstKept(offset int64) int64 {
 	return max(offset, first.BaseOffset())
 }
 
-// compareLineage allows one difference in the copy of a compacted topic. Two leaders may copy the start of an epoch
-// before and after the source has removed it, and the later one cannot know the epoch of the removed offsets.
-func compareLineage(leader, r seenReplica, compactedCopy bool) error {
+// compareLineage allows one difference in a link's copy. Two leaders may copy the start of an epoch before and after
+// the source has removed it, and the later one cannot know the epoch of the removed offsets.
+func (a *actor) compareLineage(p placed, leader, r seenReplica) error {
 	from, to := max(leader.lineageStart(), r.lineageStart()), min(leader.HighWatermark, r.End)
 	for _, entry := range slices.Concat(leader.Epochs(), r.Epochs()) {
 		if at := max(entry.StartOffset, from); at < to && leader.EpochAt(at) != r.EpochAt(at) {
@@ -78,11 +78,11 @@ func compareLineage(leader, r seenReplica, compactedCopy bool) error {
 			if leader.EpochAt(at) < r.EpochAt(at) {
 				older = leader
 			}
-			if compactedCopy {
-				at = older.firstKept(at)
-				if r.on.s.excuse("link-compacted-epoch", at >= to || leader.EpochAt(at) == r.EpochAt(at)) {
-					continue
-				}
+			kept := older.firstKept(at)
+			removed := kept >= to || leader.EpochAt(kept) == r.EpochAt(kept)
+			if a.excuse("link-compacted-epoch", removed && p.topic == linkedTable) ||
+				a.excuse("link-gap-differs", removed && kept <= a.deletedAtSource(p)) {
+				continue
 			}
 			return fmt.Errorf("the epoch of offset %d differs: %v has %v, and %v has %v", at, leader, leader.Epochs(), r,
 				r.Epochs())

@@ -20,6 +20,7 @@ import (
 	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/image"
 	product "github.com/firnlog/firn/node"
+	"github.com/firnlog/firn/node/base"
 	"github.com/firnlog/firn/tiering/checkpoint"
 	"github.com/firnlog/firn/tiering/objectstore"
 )
@@ -267,7 +268,7 @@ func (a *actor) restoreAndCompare(b *backup, rewind bool) {
 	}
 	if b.configs != nil {
 		for _, name := range slices.Sorted(maps.Keys(b.configs)) {
-			if topic, found := img.TopicInfo(name); !found || !maps.Equal(topic.Configs, b.configs[name]) {
+			if topic, found := img.TopicInfo(name); !found || !a.sameSettings(b.configs[name], topic.Configs) {
 				a.failf("topic %s had the settings %v, and comes back as %+v", name, b.configs[name], topic)
 			}
 		}
@@ -275,6 +276,17 @@ func (a *actor) restoreAndCompare(b *backup, rewind bool) {
 	}
 	a.must("stop the restored node", restored.Stop(context.Background()))
 	a.reach(restoreRewound, len(report.Rewinds))
+}
+
+// sameSettings compares a topic's settings before and after a restore. If the cluster had not finished its upgrade, the
+// restored node does, and makes the topics tiered that do not decide that themselves.
+func (a *actor) sameSettings(before, after map[string]string) bool {
+	const tiered = "remote.storage.enable"
+	if before[tiered] == "" && a.newestImage().BrokerConfig(image.DefaultsName)[base.TopicsTieredKey] == "" {
+		after = maps.Clone(after)
+		delete(after, tiered)
+	}
+	return maps.Equal(before, after)
 }
 
 // uploadedAfterDisabling reports whether a partition got its remote segments after a checkpoint in which its tiered

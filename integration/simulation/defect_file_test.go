@@ -134,7 +134,8 @@ func (f *segmentFile) repaired() error {
 	}
 	r, found := product.Inspect(process).Replica(f.partition.id)
 	if found && (r.Err != nil || slices.ContainsFunc(r.Segments(), func(s storage.SegmentInfo) bool {
-		return s.Sealed && s.BaseOffset == f.segment.BaseOffset && s.Size == f.segment.Size
+		// Compaction may have changed the size between the choice of the segment and the damage.
+		return s.Sealed && s.BaseOffset == f.segment.BaseOffset && (s.Size == f.segment.Size || f.suffix == logSuffix)
 	}) && f.unchanged()) {
 		return errors.Join(fmt.Errorf("%v is still damaged: %v", f, f.defect), r.Err)
 	}

@@ -158,7 +158,7 @@ func ofCopies() []Exemption {
 		{"copy-with-later-change", guarantee, "a restore does not go back before a change of the topics or erasures"},
 		{"copy-before-backup", guarantee, "a restore does not go back before the first restore point"},
 		{"copy-of-full-bucket", guarantee, "gc --without-checkpoint deletes objects that a checkpoint lists"},
-		{"copy-unreadable-checkpoint", limit, "ACLs, holds and erasures are those of the newest readable checkpoint"},
+		{"copy-unreadable-checkpoint", limit, "ACLs, holds, erasures and ceilings follow the newest readable checkpoint"},
 		{"copy-lost-shard", limit, "a restore lacks the manifests, topics and committed offsets of a lost shard"},
 		{"copy-while-disabling", openDefect, "a restore may leave out a topic's backup while tiered storage is disabled"},
 		{"copy-empty-tail", openDefect, "readers stay below the end of a log whose last records were removed"},
@@ -170,6 +170,7 @@ func ofCopies() []Exemption {
 func ofLinksAndTables() []Exemption {
 	return []Exemption{
 		{"link-gap", guarantee, "a link reports the records that its source has deleted first, and does not hide them"},
+		{"link-gap-differs", openDefect, "after a failover, a replica keeps records that its new leader has skipped"},
 		{"link-source-loss", limit, "the source has lost records, commits or transaction state"},
 		{"link-tombstones", guarantee, "a copy stops if the source may have removed tombstones that it lacks"},
 		{"link-forced", guarantee, "a promotion with --now loses records and commits, and may tear a transaction"},

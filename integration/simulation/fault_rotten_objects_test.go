@@ -25,12 +25,14 @@ func rottenObjects(e *episode) {
 	if !e.soon(func() bool { return len(e.remoteSegments(e.sharedPartitions()...)) > 0 }) || !e.maintain() {
 		return
 	}
-	damaged, wasRemoved := map[string]*partition{}, map[string]bool{}
+	damaged := map[string]*partition{}
 	for _, p := range e.sharedPartitions() {
 		if entries := e.remoteSegments(p); len(entries) > 0 {
 			key := oneOf(e.random, slices.Sorted(maps.Keys(entries))...)
 			e.damageObject(key, drawObjectDefect(e.random, entries[key]))
-			damaged[key], wasRemoved[key] = p, e.faults.objects.of(key).kind == removed
+			if damaged[key] = p; e.faults.objects.of(key).kind == removed {
+				e.faults.removedObjects.Store(key, true)
+			}
 		}
 	}
 	e.pause() // readers, merges, compaction, erasures and retention may find them first
@@ -47,11 +49,11 @@ func rottenObjects(e *episode) {
 		}
 		return err
 	})
-	e.persist("the bucket is verified again", func() error { return e.verifyPutBack(wasRemoved) })
+	e.persist("the bucket is verified again", e.verifyPutBack)
 }
 
 // verifyPutBack deletes the removed objects that were put back after garbage collection had listed their offsets.
-func (e *episode) verifyPutBack(wasRemoved map[string]bool) error {
+func (e *episode) verifyPutBack() error {
 	if err := e.verifyOnController(); err != nil {
 		return err
 	}
@@ -60,11 +62,18 @@ func (e *episode) verifyPutBack(wasRemoved map[string]bool) error {
 		return err
 	}
 	for _, finding := range product.Inspect(process).Verifier().Progress().Findings {
-		if finding.Kind == verify.Unknown && e.excuse("put-back-late", wasRemoved[finding.Key]) {
+		if finding.Kind == verify.Unknown && e.putBackLate(finding.Key) {
 			err = errors.Join(fmt.Errorf("%s was put back too late", finding.Key), e.bucket.Delete(e.ended, finding.Key))
 		}
 	}
 	return err
+}
+
+// putBackLate excuses an unlisted object that was removed and put back. verifyPutBack does not find one whose garbage
+// collection is still in progress.
+func (a *actor) putBackLate(key string) bool {
+	_, wasRemoved := a.faults.removedObjects.Load(key)
+	return a.excuse("put-back-late", wasRemoved)
 }
 
 func (e *episode) replacedOrPutBack(p *partition, key string) error {

@@ -36,6 +36,7 @@ type lossHistory struct {
 	mayHaveGap bool
 	gaps       []gap
 	comeback   *comeback // nil unless the only replica has lost its disk
+	converted  int64     // the offsets that the coming election has from the backup; markers end them, at lost offsets
 
 	undeletedUntil time.Time // DeleteRecords requests before this time may have been undone
 }
@@ -207,11 +208,11 @@ func (h *history) followRemoval(before *image.Partition) {
 	}
 }
 
-// permitLoss never permits the loss of uploaded records.
+// permitLoss never permits the loss of records that a leader has uploaded.
 func (h *history) permitLoss(exemption string, from int64, epoch kafka.LeaderEpoch) {
 	h.model.excuse(exemption, true)
-	if tier := h.spec.Tier; tier != nil && from < tier.End {
-		from = tier.End
+	if tier := h.spec.Tier; tier != nil {
+		from = max(from, tier.End-h.converted)
 	}
 	h.addLoss(&loss{from: from, epoch: epoch})
 }
@@ -252,6 +253,9 @@ func (s *simulation) allowUnclean(topic string, partition int32, within time.Dur
 func (h *history) followLeadership(before *image.Partition) {
 	m, spec := h.model, h.spec
 	maps.DeleteFunc(h.intact, func(id kafka.BrokerID, _ int64) bool { return !h.keepsLog(id) })
+	if before.Leader == kafka.NoBroker && len(before.Replicas) > 0 && spec.Tier != nil && h.awaitsBackup() {
+		h.converted += max(spec.Tier.End-tierEnd(before), 0)
+	}
 	if leader := spec.Leader; leader != kafka.NoBroker && spec.Epoch > before.Epoch && len(before.Replicas) > 0 {
 		clean := before.CountsOn(leader) && !slices.Contains(before.Restarted, leader) && h.damaged[leader] == nil &&
 			spec.Epoch == before.Epoch+1 // no node reports elections while all of them are starting
@@ -262,11 +266,18 @@ func (h *history) followLeadership(before *image.Partition) {
 	}
 	if spec.Leader != kafka.NoBroker && (spec.Epoch != before.Epoch || len(before.Replicas) == 0) {
 		h.followElection()
+		h.converted = 0
 	}
 	h.followRemoval(before)
 	for id, d := range h.damaged {
 		inSync := slices.Contains(spec.ISR, id)
 		registered, ok := m.newest.Broker(id)
+		if d.kind == lostDisk && before.Leader == id && !inSync && len(spec.Eligible) > 0 {
+			// A leader serves the open files of a removed directory, so that the loss happens only now.
+			if from, lost := h.lostEverywhere(spec.Eligible[0]); lost {
+				h.permitLoss("all-copies-damaged", from, before.Epoch)
+			}
+		}
 		d.left = d.left || !inSync
 		// A leader can add a follower again that has lost power since its last fetch. Only a restart repairs that one.
 		repaired := d.left && d.kind == lostDisk || ok && registered.Epoch != d.brokerEpoch
@@ -274,6 +285,13 @@ func (h *history) followLeadership(before *image.Partition) {
 			delete(h.damaged, id)
 		}
 	}
+}
+
+func tierEnd(p *image.Partition) int64 {
+	if p.Tier == nil {
+		return 0
+	}
+	return p.Tier.End
 }
 
 // sampleLeadership notices replaced leaders that still lead, and losses that have settled.

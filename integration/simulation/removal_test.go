@@ -182,6 +182,7 @@ func (h *history) olderThan(horizon time.Time, from, end int64) int64 {
 		case !young:
 			from = f.offset + 1
 		case h.mayBeCompacted(f.offset):
+		case h.lost(f.offset, f.at): // an older record, which nobody has read since, may have its offset
 		case f.transaction != nil && f.transaction.committed == "" && h.wasCompactedSince(f.sent()): // it may be aborted
 		default:
 			return from
