@@ -102,7 +102,7 @@ func TestBatchesInColumnsComeBackByteForByte(t *testing.T) {
 		w.source.Post(view.PathVerify+"?depth=data", "")
 		time.Sleep(time.Minute)
 		w.Must(w.source.Alter("t", "local.retention.ms", "1"), w.source.Alter("t", "local.retention.bytes", "0"))
-		time.Sleep(time.Minute)
+		time.Sleep(w.Takes(time.Minute, 6*time.Minute))
 		info, _ := w.source.Image().TopicInfo("t")
 		replica, _ := w.source.Inspect().Replica(kafka.TopicIDPartition{ID: info.ID})
 		w.Equal("the local start", replica.LocalStart, want[len(want)-1].NextOffset())
