@@ -130,7 +130,7 @@ func httpRows(o objects) []routeRow {
 		{pattern: "POST /api/v1/tier/{topic}/drop", query: "dry_run=true", status: 409},
 		{pattern: "GET /api/v1/garbage"},
 		{pattern: "POST /api/v1/garbage"},
-		{pattern: "GET /api/v1/restore", repeat: topic},
+		{pattern: "GET /api/v1/restore", repeat: topic, allocates: 8}, // reads the checkpoint and lists all objects
 		{pattern: "POST /api/v1/pins", bodies: one(`{"topic":"private"}`, `{"topic":"private","partitions":[`+many(`{"partition":0}`)+`]}`)},
 		{pattern: "GET /api/v1/pins"},
 		{pattern: "POST /api/v1/pins/{id}"},
