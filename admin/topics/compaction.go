@@ -98,8 +98,8 @@ type compactionRequest struct {
 
 // replicaCompaction is a broker's compactionRPC response for one partition.
 type replicaCompaction struct {
-	Status  view.PartitionCompaction
-	Refusal string // why the cleaner does not compact the partition
+	Status  view.PartitionCompaction `json:",omitzero"`
+	Refusal string                   // why the cleaner does not compact the partition
 
 	silence error // why the broker did not respond
 }
