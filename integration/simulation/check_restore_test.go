@@ -20,7 +20,6 @@ import (
 	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/image"
 	product "github.com/firnlog/firn/node"
-	"github.com/firnlog/firn/node/base"
 	"github.com/firnlog/firn/tiering/checkpoint"
 	"github.com/firnlog/firn/tiering/objectstore"
 )
@@ -282,7 +281,7 @@ func (a *actor) restoreAndCompare(b *backup, rewind bool) {
 // restored node does, and makes the topics tiered that do not decide that themselves.
 func (a *actor) sameSettings(before, after map[string]string) bool {
 	const tiered = "remote.storage.enable"
-	if before[tiered] == "" && a.newestImage().BrokerConfig(image.DefaultsName)[base.TopicsTieredKey] == "" {
+	if before[tiered] == "" && a.newestImage().BrokerConfig(image.DefaultsName)["topics.tiered"] == "" {
 		after = maps.Clone(after)
 		delete(after, tiered)
 	}
