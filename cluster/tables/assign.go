@@ -5,6 +5,7 @@ import (
 
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/settings"
+	"github.com/firnlog/firn/internal/storeurl"
 	"github.com/firnlog/firn/metastore/image"
 )
 
@@ -30,7 +31,7 @@ func assigned(img *image.Image, broker kafka.BrokerID, config Config) (tables []
 			table.Erasure = dueErasure(img, topic, export.Table)
 			table.FormerWarehouse = config.formerWarehouse(img, topic, export.Table)
 			if attachment, found := img.Attachment(topic.Source); found {
-				table.SourceStore, table.SourceSchemas = storedURL(attachment.URL), img.HasSourceSchemas(topic.Name)
+				table.SourceStore, table.SourceSchemas = storeurl.Stored(attachment.URL), img.HasSourceSchemas(topic.Name)
 			}
 			tables = append(tables, table)
 		}

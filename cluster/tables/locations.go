@@ -36,12 +36,6 @@ func (c Config) writer(img *image.Image) string {
 	return strings.TrimSpace(img.ClusterID.Hex() + " " + store.Location() + " " + store.Endpoint())
 }
 
-// storedURL returns a URL from the metadata without its fragment, which release 0.7 stored but ignored.
-func storedURL(text string) string {
-	url, _, _ := strings.Cut(text, "#")
-	return url
-}
-
 func isDirectory(url string) bool { return strings.HasPrefix(locationOf(url), storeurl.File+":") }
 
 func locationOf(url string) string {
@@ -54,7 +48,7 @@ func locationOf(url string) string {
 // leave the original's tables alone. If the object store is a directory, a clone of the machine looks like the writer.
 func (c Config) formerWarehouse(img *image.Image, topic image.TopicInfo, table string) string {
 	known, _ := settings.LocationsOf(topic.Configs).Current(table)
-	known.Warehouse = storedURL(known.Warehouse)
+	known.Warehouse = storeurl.Stored(known.Warehouse)
 	if settings.Relocates(topic.Configs) || c.Catalog != "" || isDirectory(c.Store) && !isDirectory(known.Warehouse) ||
 		known.Writer != c.writer(img) || locationOf(known.Warehouse) == locationOf(c.Warehouse) {
 		return ""
@@ -64,8 +58,8 @@ func (c Config) formerWarehouse(img *image.Image, topic image.TopicInfo, table s
 
 // shareHome reports whether two tables are in the same catalog, or in the same warehouse on the same server.
 func shareHome(a, b settings.TableLocation) bool {
-	first, _ := storeurl.Parse(storedURL(a.Warehouse))
-	second, _ := storeurl.Parse(storedURL(b.Warehouse))
+	first, _ := storeurl.Parse(storeurl.Stored(a.Warehouse))
+	second, _ := storeurl.Parse(storeurl.Stored(b.Warehouse))
 	return a.Catalog == b.Catalog && first.Location() == second.Location() && first.Endpoint() == second.Endpoint()
 }
 

@@ -61,6 +61,13 @@ func Forms() string {
 // URL is the URL of an object store.
 type URL struct{ url.URL }
 
+// Stored returns a URL that firn has stored, in the form that Parse accepts. Release 0.7 stored a fragment, but ignored
+// it. The metadata keeps the fragment, because nodes of both releases compare their states.
+func Stored(text string) string {
+	text, _, _ = strings.Cut(text, "#")
+	return text
+}
+
 // Parse parses an object store URL. It checks the scheme, and that the URL names a bucket or directory and has no user
 // name or password. Most parameters are left for the store to check. Azure locations such as abfss:// are converted to
 // azure:// URLs.

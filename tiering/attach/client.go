@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/firnlog/firn/internal/rpc"
+	"github.com/firnlog/firn/internal/storeurl"
 	"github.com/firnlog/firn/metastore/image"
 )
 
@@ -76,7 +77,7 @@ func (c Client) Attach(ctx context.Context, request Request) (Status, error) {
 // ensure attaches all topics of the cluster in the store at url, unless that cluster is already attached.
 func (c Client) ensure(ctx context.Context, url string) error {
 	for _, a := range c.Controller.Image().Attachments() {
-		if urlOf(a) == url {
+		if storeurl.Stored(a.URL) == url {
 			return nil
 		}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/retry"
+	"github.com/firnlog/firn/internal/storeurl"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/controller"
 	"github.com/firnlog/firn/metastore/image"
@@ -100,7 +101,7 @@ func (f *follower) poll(ctx context.Context, why reason) error {
 }
 
 func (f *follower) update(ctx context.Context, a *image.Attachment, claims bool) error {
-	bucket, err := f.options.Stores.open(ctx, urlOf(a))
+	bucket, err := f.options.Stores.open(ctx, storeurl.Stored(a.URL))
 	if err != nil {
 		return err
 	}
@@ -247,7 +248,7 @@ func (f *follower) describe(img *image.Image, a *image.Attachment) Status {
 	status := f.status
 	f.mu.Unlock()
 	status.Cluster, status.Current, status.CheckpointAt = a.Cluster.Hex(), a.Current.Hex(), a.CheckpointAt
-	status.URL, status.Topics, status.Prefix = urlOf(a), a.Topics, a.Prefix
+	status.URL, status.Topics, status.Prefix = storeurl.Stored(a.URL), a.Topics, a.Prefix
 	live, _ := img.AttachedTopics(a.Cluster)
 	for _, info := range live {
 		topic, _ := img.TopicByID(info.ID)

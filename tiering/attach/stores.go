@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/firnlog/firn/internal/limit"
+	"github.com/firnlog/firn/internal/storeurl"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/objectstore"
 	"github.com/firnlog/firn/tiering/segment"
@@ -56,7 +57,7 @@ func (s *Stores) Get(ctx context.Context, key string, offset int64, dst []byte) 
 	if !attached {
 		return s.own.Get(ctx, key, offset, dst)
 	}
-	bucket, err := s.open(ctx, urlOf(a))
+	bucket, err := s.open(ctx, storeurl.Stored(a.URL))
 	if err != nil {
 		return 0, err
 	}
@@ -85,13 +86,6 @@ func attachmentOf(img *image.Image, key string) (*image.Attachment, bool) {
 	}
 	topic, _ := img.TopicInfoByID(parsed.Partition.ID)
 	return img.Attachment(topic.Source)
-}
-
-// urlOf returns the URL of an attachment's store. Release 0.7 may have stored it with a fragment, which it ignored and
-// which is now invalid. The metadata keeps the fragment, because nodes of both releases compare their states.
-func urlOf(a *image.Attachment) string {
-	url, _, _ := strings.Cut(a.URL, "#")
-	return url
 }
 
 func (s *Stores) open(ctx context.Context, url string) (objectstore.Bucket, error) {
@@ -123,7 +117,7 @@ func (s *Stores) closeUnused(attachments []*image.Attachment) (err error) {
 	opened := maps.Clone(s.opened)
 	s.mu.Unlock()
 	for _, a := range attachments {
-		delete(opened, urlOf(a))
+		delete(opened, storeurl.Stored(a.URL))
 	}
 	for _, one := range opened {
 		select {

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/firnlog/firn/cmd/firn/cli"
+	"github.com/firnlog/firn/internal/storeurl"
 	"github.com/firnlog/firn/internal/textfile"
 	"github.com/firnlog/firn/table/export"
 )
@@ -239,7 +240,7 @@ func readPlanArgument(name string) (named printedPlan, err error) {
 	if decodePlanName(textfile.NewReader(file), &named) != nil || named.ID == "" || named.To+named.Catalog == "" {
 		return named, fmt.Errorf("%s is not the JSON that `firn export plan` prints, saved as UTF-8", name)
 	}
-	named.To, _, _ = strings.Cut(named.To, "#") // release 0.7 printed a fragment, but ignored it
+	named.To = storeurl.Stored(named.To)
 	return named, nil
 }
 

@@ -5,13 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/cmd/firn/cli"
 	"github.com/firnlog/firn/cmd/firn/httpapi"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/storeurl"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/tiering/bulk"
 	"github.com/firnlog/firn/tiering/checkpoint"
@@ -120,7 +120,7 @@ func (p *Pin) Open(store string) (snapshot *bulk.Snapshot, url string, err error
 		return nil, "", fmt.Errorf("parse the pin: %w", err)
 	}
 	if store == "" || store == StoreOfBroker {
-		store, _, _ = strings.Cut(p.Held.Store, "#") // 0.7 stored fragments in attachments and plans, but ignored them
+		store = storeurl.Stored(p.Held.Store)
 	}
 	if store == "" {
 		return nil, "", errors.New("the broker did not report its object store: use --from-bucket URL")
