@@ -76,8 +76,8 @@ func TestReplayInSmallFetchesFinishesTheChunksThatItHasBegun(t *testing.T) {
 func TestReplayMovesStoppedChunksToTheDiskCache(t *testing.T) {
 	for _, stop := range []string{"paused partitions", "vanished consumer"} {
 		t.Run(stop, func(t *testing.T) {
-			runReplay(t, 200, usualBatches, "firn.tier.cache.bytes=1073741824", func(r *replay) {
-				first, second := r.consumer(0, 100, 1), r.consumer(100, 200, 1)
+			runReplay(t, 250, usualBatches, "firn.tier.cache.bytes=1073741824", func(r *replay) {
+				first, second := r.consumer(0, 100, 1), r.consumer(100, 250, 1) // the second could use all memory
 				first.run(200, 1500*time.Millisecond)
 				time.Sleep(10 * time.Minute)
 				r.Equal("files written for a scan", r.Metric("firn_tier_cache_fills_total"), 0)

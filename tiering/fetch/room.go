@@ -9,6 +9,9 @@ import (
 const (
 	// idleTailShare limits cached segment tails that no stream uses to 1/idleTailShare of the memory.
 	idleTailShare = 8
+	// While the remainder chunks use at most 1/sparedShare of the memory, only urgent reads and look-ups evict them. Each
+	// frees a few bytes, cannot move to the disk cache, and costs the download of a whole chunk.
+	sparedShare = 8
 	// A timestamp look-up has priority over consumers while its flow uses less than 1/lookUpShare of the memory. The same
 	// fraction is reserved for look-ups and urgent reads.
 	lookUpShare = 8
@@ -56,10 +59,12 @@ func (c *chunks) victim(next candidate, p plan, now time.Time) *chunk {
 	if k := c.yielding.first(other); k != nil {
 		return k
 	}
-	for _, resting := range [...]*chunkList{&c.remainders, &c.tails} {
-		if k := resting.first(other); k != nil && k.owner.silence(now) > maxSilence {
-			return k
-		}
+	spared := next.priority == withinShare && c.remainders.bytes <= c.limit/sparedShare
+	if k := c.remainders.first(other); k != nil && k.owner.silence(now) > maxSilence && !spared {
+		return k
+	}
+	if k := c.tails.first(other); k != nil && k.owner.silence(now) > maxSilence {
+		return k
 	}
 	if next.priority == withinShare || next.priority == urgent &&
 		(c.running.Len() > 0 || now.Sub(next.waitingSince()) <= starvedAfter && c.mayDrain(p)) {
