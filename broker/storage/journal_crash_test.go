@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/firnlog/firn/internal/kafka"
@@ -108,7 +109,10 @@ func TestPowerCutAtEveryJournalOperationKeepsWhatWasFlushedAndBringsNothingBack(
 		w := &journalWorkload{workload: workload{t: t, rng: rng, config: config, cutting: -1, epoch: 1, clock: 1000}}
 		recorder := &crashRecorder{mem: mem, store: store, rng: rng}
 		var named []kafka.UUID
+		var recording sync.Mutex // the journal syncs several segments at once
 		d := &disk{store: store, fs: vfs.NewFaulty(mem, func(op vfs.Op) error {
+			recording.Lock()
+			defer recording.Unlock()
 			if recorder.chance = 0.3; strings.Contains(op.Name, journalPrefix) || strings.Contains(op.Name, generationPrefix) {
 				recorder.chance = 1
 			}
