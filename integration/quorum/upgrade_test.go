@@ -28,11 +28,11 @@ import (
 	"github.com/firnlog/firn/internal/vfs"
 )
 
-// loadArchive puts what release 0.3 has stored on the members' disks and in the bucket, and moves the clock to a time
+// loadArchive puts what a release has stored on the members' disks and in the bucket, and moves the clock to a time
 // at which all of its records are years old.
 func loadArchive(c *testbed.Cluster, name string) {
 	c.Sleep(time.Until(time.Date(2040, 1, 1, 0, 0, 0, 0, time.UTC)))
-	file := testbed.Try(os.Open("../upgrade/testdata/49a8531e-" + name + ".tar.gz")).OrFail(c.T)
+	file := testbed.Try(os.Open("../upgrade/testdata/" + name + ".tar.gz")).OrFail(c.T)
 	defer file.Close()
 	for archive := tar.NewReader(testbed.Try(gzip.NewReader(file)).OrFail(c.T)); ; {
 		header, err := archive.Next()
@@ -86,7 +86,7 @@ const pausedRecords = 60
 
 func TestUpgradeKeepsTheRecordsOfAPausedTopicUntilRetentionIsSet(t *testing.T) {
 	testbed.InCluster(t, 1, 1, nil, func(c *testbed.Cluster) {
-		loadArchive(c, "paused")
+		loadArchive(c, "49a8531e-paused")
 		begun := time.Now()
 		c.Begin(1)
 		if took := time.Since(begun); took > 2*time.Second || !c.Members[1].Logged(`topic=paused replaced="retention.ms=86400000`) {
@@ -102,7 +102,7 @@ func TestUpgradeKeepsTheRecordsOfAPausedTopicUntilRetentionIsSet(t *testing.T) {
 func TestUpgradeSurvivesAPowerCutAtEachWrite(t *testing.T) {
 	var cuts []*machine.Disks
 	testbed.InCluster(t, 1, 1, nil, func(c *testbed.Cluster) {
-		loadArchive(c, "paused")
+		loadArchive(c, "49a8531e-paused")
 		m := c.Member(1)
 		var mu sync.Mutex
 		equip, opened := m.Equip, false
@@ -134,7 +134,7 @@ func TestUpgradeSurvivesAPowerCutAtEachWrite(t *testing.T) {
 	for i, disks := range cuts {
 		t.Run(fmt.Sprint(i), func(t *testing.T) {
 			testbed.InCluster(t, 1, 1, nil, func(c *testbed.Cluster) {
-				loadArchive(c, "paused")
+				loadArchive(c, "49a8531e-paused")
 				c.Member(1).Disks = disks
 				c.Begin(1)
 				expectPausedRecords(c)
@@ -147,7 +147,7 @@ const twoArchivedDirectories = "log.dirs=data/log,data/log2"
 
 func TestUpgradeNeedsOnlyTwoOfThreeNodes(t *testing.T) {
 	testbed.InCluster(t, 1, 3, []string{twoArchivedDirectories}, func(c *testbed.Cluster) {
-		loadArchive(c, "cluster")
+		loadArchive(c, "49a8531e-cluster")
 		c.Start(1, 2)
 		c.Sleep(8 * time.Second)
 		for id := 1; id <= 2; id++ {
@@ -165,7 +165,7 @@ func TestUpgradeNeedsOnlyTwoOfThreeNodes(t *testing.T) {
 
 func TestQuorumRecoveryUpgradesTheMetadata(t *testing.T) {
 	testbed.InCluster(t, 1, 3, []string{twoArchivedDirectories}, func(c *testbed.Cluster) {
-		loadArchive(c, "cluster")
+		loadArchive(c, "49a8531e-cluster")
 		c.Voters = []int{1}
 		c.Wipe(2, 3)
 		testbed.Try(c.Recover(1, firn.RecoverOptions{Execute: true, Lost: []kafka.BrokerID{2, 3}})).OrFail(t)
@@ -174,5 +174,41 @@ func TestQuorumRecoveryUpgradesTheMetadata(t *testing.T) {
 		if c.Members[1].Logged("raised the feature level") || !c.HasTopic(1, "plain") {
 			t.Error("the recovery has left the upgrade to the start, or lost a topic")
 		}
+	})
+}
+
+// The cluster has the files of release 0.7, which ran with the default settings for flushing and the backup.
+func TestUpgradedClusterSurvivesAPowerLossALostDiskAndARestore(t *testing.T) {
+	testbed.InCluster(t, 1, 3, []string{twoArchivedDirectories}, func(c *testbed.Cluster) {
+		const topic, archived = "history", 150
+		loadArchive(c, "3c97c202-cluster")
+		c.Begin(1, 2, 3)
+		c.ExpectLevel(11)
+		c.AwaitInSync(topic)
+		want := c.Read(topic, 0, 0)
+		if len(want) != archived {
+			t.Fatalf("%d records of release 0.7, want %d", len(want), archived)
+		}
+		c.RaiseLevel(12)
+		c.Sleep(2 * time.Second)
+		want = append(want, c.ProduceBatches(topic, 0, archived, 100)...)
+
+		c.Crash(machine.LoseAllUnsynced, 1, 2, 3)
+		c.Begin(1, 2, 3)
+		c.AwaitInSync(topic)
+		testbed.ExpectSame(t, c.Read(topic, 0, 0), want)
+
+		c.LoseDiskOf(topic)
+		c.Sleep(2 * time.Minute)
+		c.AwaitInSync(topic)
+		testbed.ExpectSame(t, c.Read(topic, 0, 0), want)
+
+		want = append(want, c.ProduceBatches(topic, 0, len(want), 100)...)
+		c.Sleep(10 * time.Second)
+		c.Crash(machine.LoseAllUnsynced, 1, 2, 3)
+		c.Wipe(1, 2, 3)
+		c.Restore(1, firn.RestoreOptions{})
+		c.Begin(1, 2, 3)
+		testbed.ExpectSame(t, c.Read(topic, 0, 0), want)
 	})
 }
