@@ -71,6 +71,7 @@ func TestUnderLoadARollingUpgradeKeepsTheBackupOnOrOffWithoutAWarning(t *testing
 			r := startRolling(t)
 			on := name == "on"
 			r.alter("firn.backup.interval.ms", interval)
+			r.expectBackup(on) // the brokers learn the setting later than the controller
 			defer r.watchHealth()()
 			for _, binary := range []string{r.fleet.today, *latestBinary, r.fleet.today} {
 				for id := 1; id <= len(r.http); id++ {
