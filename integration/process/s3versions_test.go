@@ -69,6 +69,30 @@ func TestPurgeLeavesOnlyCurrentObjects(t *testing.T) {
 	}
 }
 
+// A request that was canceled or has timed out may still delete its version, after the next purge has listed it.
+func TestPurgeMayDeleteAVersionTwice(t *testing.T) {
+	s3 := ServeVersionedS3(t, testBucket)
+	setS3Environment(t, s3)
+	for _, scheme := range schemes {
+		folder := s3Folder + "/" + scheme
+		store, err := openBucket(t, fmt.Sprintf("%s://%s/%s?endpoint=%s", scheme, testBucket, folder, s3.Endpoint), io.Discard)
+		orFail(t, err)
+		s3.put(t, folder+"/t/key", "old")
+		s3.put(t, folder+"/t/key", "new")
+		var listed []objectstore.Version
+		versions := objectstore.VersionsOf(store)
+		orFail(t, versions.ListVersions(t.Context(), "t/", func(v objectstore.Version) error {
+			listed = append(listed, v)
+			return nil
+		}))
+		if len(listed) != 1 {
+			t.Fatalf("%s lists %v", scheme, listed)
+		}
+		orFail(t, versions.DeleteVersion(t.Context(), listed[0]))
+		orFail(t, versions.DeleteVersion(t.Context(), listed[0]))
+	}
+}
+
 func TestPurgeReadsAllPagesOfVersions(t *testing.T) {
 	s3 := ServeVersionedS3(t, testBucket)
 	setS3Environment(t, s3)

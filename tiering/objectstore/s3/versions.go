@@ -141,9 +141,13 @@ func (s *S3) DeleteVersion(ctx context.Context, version objectstore.Version) err
 	if err == nil || s.isAlreadyGone(err) {
 		return nil
 	}
-	// Detect an object lock by the message, because stores have no common error code for it.
 	reply := s.responseOf(err)
 	text := strings.ToLower(reply.message)
+	// The id is from the store's own listing. versitygw calls it invalid once the version is gone.
+	if reply.status == http.StatusBadRequest && strings.Contains(text, "invalid version id") {
+		return nil
+	}
+	// Detect an object lock by the message, because stores have no common error code for it.
 	if strings.Contains(text, "object lock") || strings.Contains(text, "worm protected") {
 		return &objectstore.Error{Operation: objectstore.OpDelete, Bucket: s.name(), Key: version.Key,
 			Status: remote.StatusText(reply.status, reply.code),
