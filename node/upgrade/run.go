@@ -31,27 +31,27 @@ func Run(ctx context.Context, store *metastore.Store, session time.Duration, log
 	var loggedAt time.Time
 	var polls polls
 	for {
-		if err := store.WaitReady(ctx); err != nil || store.Image().Supports(feature.Lowest) {
-			return err
+		reason, err := "", store.WaitReady(ctx)
+		if err == nil && !store.Image().Supports(feature.Lowest) {
+			nodes := store.Releases(ctx, session)
+			nodes.LedFor = min(nodes.LedFor, polls.note(session))
+			reason, err = attempt(ctx, store, nodes, session, logger)
 		}
-		nodes := store.Releases(ctx, session)
-		nodes.LedFor = min(nodes.LedFor, polls.note(session))
-		reason, err := attempt(ctx, store, nodes, session, logger)
 		switch {
+		case ctx.Err() != nil: // whichever step noticed it, the result of this poll is incomplete
+			return fmt.Errorf("wait for the metadata: %s: %w", store.Waits(), ctx.Err())
 		case errors.Is(err, metastore.ErrNotLeader), errors.Is(err, metastore.ErrUnknownOutcome):
 			reason = logged // the next leader continues
 		case err != nil:
 			return fmt.Errorf("raise the feature level to %d: %w", feature.Lowest, err)
 		case reason == "":
 			return nil
-		case ctx.Err() == nil && (reason != logged || time.Since(loggedAt) >= reminderInterval):
+		case reason != logged || time.Since(loggedAt) >= reminderInterval:
 			logger.Warn("waiting for the upgrade of the metadata; this node serves no clients", "reason", reason)
 			logged, loggedAt = reason, time.Now()
 		}
 		store.SetWaits(reason)
-		if err := retry.Sleep(ctx, pollInterval); err != nil {
-			return fmt.Errorf("wait for the metadata: %s: %w", store.Waits(), err)
-		}
+		_ = retry.Sleep(ctx, pollInterval) // the next poll reports the end of ctx
 	}
 }
 
