@@ -30,7 +30,7 @@ func (s *Store) WaitReady(ctx context.Context) error {
 		case <-s.stopping:
 			return ErrStopped
 		case <-ctx.Done():
-			return s.notReady(ctx.Err())
+			return s.NotReady(ctx.Err())
 		}
 	}
 }
@@ -129,7 +129,8 @@ func (s *Store) SetWaits(reason string) {
 	s.waitsAlso = reason
 }
 
-func (s *Store) notReady(err error) error {
+// NotReady wraps the error that has ended a wait for the metadata, with the reason for the wait if there is one.
+func (s *Store) NotReady(err error) error {
 	if reason := s.Waits(); reason != "" {
 		return fmt.Errorf("wait for the metadata: %s: %w", reason, err)
 	}

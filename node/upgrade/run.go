@@ -39,7 +39,7 @@ func Run(ctx context.Context, store *metastore.Store, session time.Duration, log
 		}
 		switch {
 		case ctx.Err() != nil: // whichever step noticed it, the result of this poll is incomplete
-			return fmt.Errorf("wait for the metadata: %s: %w", store.Waits(), ctx.Err())
+			return store.NotReady(ctx.Err())
 		case errors.Is(err, metastore.ErrNotLeader), errors.Is(err, metastore.ErrUnknownOutcome):
 			reason = logged // the next leader continues
 		case err != nil:
