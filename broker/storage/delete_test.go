@@ -33,6 +33,24 @@ func TestADeletedLogCanBeCreatedAgainAfterAPowerLoss(t *testing.T) {
 	}
 }
 
+// A fetch response can arrive after its replica was deleted, and tell the follower to restart the log.
+func TestADeletedLogIsNotRestarted(t *testing.T) {
+	d := newDisk()
+	m, l := d.open(t, Config{})
+	appendBatch(t, l, batchOf(1, 1), 0, 1)
+	l.Follow(5)
+	if err := m.Delete(testTopic); err != nil {
+		t.Fatal(err)
+	}
+	state := maps.Clone(d.store.values)
+	if err := l.StartAs(5, 20); err == nil || l.Err() != nil {
+		t.Errorf("the restart returns %v, and the log is offline with %v", err, l.Err())
+	}
+	if !maps.Equal(state, d.store.values) {
+		t.Errorf("the state database has %d keys of the deleted log", len(d.store.values)-len(state))
+	}
+}
+
 // A replica is removed while its broker is unregistered, and later assigned to it again.
 func TestANewLogDoesNotInheritTheLeaderEpochsOfAStrayOne(t *testing.T) {
 	d := newDisk()

@@ -165,6 +165,9 @@ func (l *Log) cutTo(t *truncation, allowed func() error) error {
 	defer func() { <-l.leadershipLock }()
 	l.mu.Lock()
 	err := allowed()
+	if l.closed { // its files and its state may be gone, or belong to the partition's next log
+		err = fmt.Errorf("truncate %s: the log is closed: %w", l.topicPartition, kafka.KafkaStorageError)
+	}
 	l.truncating = err == nil
 	l.mu.Unlock()
 	if err != nil {
