@@ -53,7 +53,7 @@ func breakages() map[string]breakage {
 		"last-upload-stalls": {
 			"hidden-records", "is still kept", "default-timers,tiered-storage,recreated-topic", "truthful-health",
 		},
-		"compact-past-stable":     {"open-keys", "has the key: false", "", ""},
+		"compact-past-stable":     {"open-keys", "the latest record of a key of", "", ""},
 		"no-last-upload":          {"committed-everywhere", "but relies on", "undo-topics", ""},
 		"pack-forgets-aborted":    {"packed-objects", "packing has dropped", "transactions", ""},
 		"erase-keeps-local":       {"erased-records", "is done, but", "erasure", ""},
