@@ -118,6 +118,9 @@ func (m *Manager) DeleteAll(partitions []kafka.TopicPartition) []error {
 func (m *Manager) deleteLog(l *Log, dispose disposal) error {
 	defer l.holdSegments()()
 	l.flushing <- struct{}{} // block flushes, which would find their files renamed
+
+	// The journal would keep the file, and so its space, until the next turn. A failure takes the directory offline.
+	_ = l.syncJournaled()
 	delay := l.leave()
 	defer func() { <-l.flushing }()
 	return dispose(l.dir().path, l.partitionDir(), l.id, delay)

@@ -122,6 +122,18 @@ func TestJournalReleasesItsSegmentsWhenDescriptorsRunOut(t *testing.T) {
 	})
 }
 
+func TestJournalReleasesTheSegmentOfADeletedLog(t *testing.T) {
+	j := newJournaled(t)
+	if held := j.env.journaled.Load(); held != 1 {
+		t.Fatalf("the journal holds %d segments before the deletion", held)
+	}
+	j.must(j.Delete(testTopic))
+	if held := j.env.journaled.Load(); held != 0 {
+		t.Errorf("the journal holds %d segments after the deletion", held)
+	}
+	j.must(j.EmptyJournals())
+}
+
 func TestJournalIsNotMissedInANewLogDirectory(t *testing.T) {
 	j := newJournaled(t)
 	j.must(j.Close())

@@ -23,6 +23,10 @@ import (
 // maxSmallFlush is the most that a flush copies to the journal. Above it, a second write costs more than a sync.
 const maxSmallFlush = 64 << 10
 
+// journalWriteBehind is the size of the pieces in which a segment that relies on the journal is passed to the disk. A
+// turn would otherwise write up to maxJournalFile at once, and the syncs of producers would wait behind that.
+const journalWriteBehind = 256 << 10
+
 // smallFlush is a flush that needs only the bytes [from, to) of the active segment to be durable.
 type smallFlush struct {
 	at         *residence
@@ -120,6 +124,8 @@ func (j *journal) flush(flushes []smallFlush) {
 			continue
 		}
 		l.publishFlush(flush.endOffset, flushSegment{segment: flush.segment, size: flush.to})
+		from, to := flush.from-flush.from%journalWriteBehind, flush.to-flush.to%journalWriteBehind
+		vfs.WriteBehind(flush.segment.journaled, from, to-from)
 		<-l.flushing
 		j.dir.committer.done(flush.at)
 	}
