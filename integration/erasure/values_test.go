@@ -7,6 +7,7 @@ import (
 	"encoding/base64"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -91,7 +92,7 @@ func TestErasureByFieldFindsTheRowsOfADecimalThatTheTableStoresAsText(t *testing
 			write := connectRecord(wideDecimal(0), "%q")
 			e.send("t", write(0, person, testbed.ErasedKey), write(1, 1, "kept"))
 			e.AwaitRows("web.t", 2)
-			e.eraseWithText("field=payload.id", "Kg==", "42")
+			e.eraseOne("field=payload.id", "Kg==")
 		})
 	})
 }
@@ -101,17 +102,21 @@ func wideDecimal(scale int) string {
 		`"parameters":{"scale":"%d","connect.decimal.precision":"65"}`, scale)
 }
 
-// eraseWithText expects that an id is refused, and that it erases one record and one row together with its text.
-func (e *erasing) eraseWithText(query, id, text string) {
+const inAnotherForm = "that show a listed id in another form"
+
+// eraseOne expects that an id erases one record and one row.
+func (e *erasing) eraseOne(query, id string) {
 	e.Helper()
-	e.post(1, view.PathErasureDryRun+"/t?"+query, id, 200, `"records":1,`, "as the table shows it")
-	e.post(1, view.PathErase+"/t?"+query, id, 409, "stores the decimal field", "as the table shows it")
-	e.eraseThrough(1, query, id+"\n"+text)
-	testbed.ExpectWords(e.T, e.awaitAll(), `"records":1,`, `"table_rows":1,`)
+	e.post(1, view.PathErasureDryRun+"/t?"+query, id, 200, `"records":1,`, `"obstacles":[]`)
+	e.eraseThrough(1, query, id)
+	status := e.awaitAll()
+	if testbed.ExpectWords(e.T, status, `"records":1,`, `"table_rows":1,`); strings.Contains(status, inAnotherForm) {
+		e.Errorf("the receipt has a limit that does not apply: %s", status)
+	}
 }
 
 // The person's id is 0.50, and the other one is 0.51.
-func TestErasureByFieldNeedsAllDecimalPlacesOfADecimalThatTheTableStoresAsText(t *testing.T) {
+func TestErasureByFieldNeedsNoTrailingZeroOfADecimalThatTheTableStoresAsText(t *testing.T) {
 	avro := func(idType string, id func(unscaled byte) []byte) dialect {
 		return dialect{"field=id", []sr.Schema{{Schema: avroRecord("r", `{"name":"id","type":`+idType+`}`)}},
 			[]string{"schema=registry"}, func(_, unscaled int, note string) *kgo.Record {
@@ -139,7 +144,33 @@ func TestErasureByFieldNeedsAllDecimalPlacesOfADecimalThatTheTableStoresAsText(t
 				e.register(c.schemas...)
 				e.send("t", c.write(0, 50, testbed.ErasedKey), c.write(1, 51, "kept"))
 				e.AwaitRows("web.t", 2)
-				e.eraseWithText(c.query, c.id, "0.50")
+				e.eraseOne(c.query, c.id)
+			})
+		})
+	}
+}
+
+// The table's column is made for a first record. The person's record follows with another type.
+func TestErasureByFieldFindsARowAfterItsTypeHasChanged(t *testing.T) {
+	decimal := func(scale int) string {
+		return fmt.Sprintf(`"type":"bytes","name":"org.apache.kafka.connect.data.Decimal",`+
+			`"parameters":{"scale":"%d","connect.decimal.precision":"10"}`, scale)
+	}
+	const text, date = `"type":"string"`, `"type":"int32","name":"org.apache.kafka.connect.data.Date"`
+	for name, c := range map[string]struct{ first, firstID, then, id string }{
+		"a smaller scale":   {decimal(2), `"AQ=="`, decimal(0), `"Kg=="`},
+		"a larger scale":    {decimal(0), `"AQ=="`, decimal(2), `"Kg=="`},
+		"text to a decimal": {text, `"a"`, decimal(2), `"Kg=="`},
+		"text to a date":    {text, `"a"`, date, "42"},
+		"only digits":       {decimal(0), `"AQ=="`, decimal(0), `"1234"`},
+	} {
+		t.Run(name, func(t *testing.T) {
+			onOneNode(t, "schema=connect", func(e *erasing) {
+				e.send("t", connectRecord(c.first, c.firstID+"%.0s")(0, 0, "kept"))
+				e.AwaitRows("web.t", 1)
+				e.send("t", connectRecord(c.then, c.id+"%.0s")(0, 0, testbed.ErasedKey))
+				e.AwaitRows("web.t", 2)
+				e.eraseOne("field=payload.id", strings.Trim(c.id, `"`))
 			})
 		})
 	}
@@ -172,7 +203,7 @@ func TestErasureByFieldNamesTheOlderRowsOfADecimalThatTheTableStoresAsText(t *te
 		e.ExpectResponse(1, "POST "+view.PathUndoDrop+"/t", 200)
 		e.Sleep(time.Minute)
 		e.eraseThrough(1, "field=payload.id", "Kg==")
-		testbed.ExpectWords(t, e.awaitAll(), "older rows of table web.t whose decimal payload.id is not listed")
+		testbed.ExpectWords(t, e.awaitAll(), "older rows of table web.t "+inAnotherForm)
 	})
 }
 

@@ -9,7 +9,6 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/firnlog/firn/internal/schema/format"
-	"github.com/firnlog/firn/internal/schema/logical"
 )
 
 // Spelling is a path under which a version of a schema has a field.
@@ -23,8 +22,6 @@ type Spelling struct {
 	Reused bool `json:"reused,omitempty"`
 	// Packed is true if the field is inside a google.protobuf.Any.
 	Packed bool `json:"-"`
-	// TextDecimal is the type of the field if it is an Avro decimal that a table stores as text, and otherwise zero.
-	TextDecimal logical.Type `json:"-"`
 	// Foreign is true if the path leads through a record type that has never had the name asked for. That is another
 	// type whose field is named like a former one, or the same type after a rename without an alias. In Protobuf, it is
 	// also true if the field's number has had that name only with another type, or before or after a removal.
@@ -81,8 +78,6 @@ type namedField struct {
 	packed bool                     // as in Spelling
 	number protoreflect.FieldNumber // 0 except in Protobuf
 	fields fieldLister
-
-	textDecimal logical.Type // as in Spelling
 }
 
 // route is the beginning of a field's path in one version.
@@ -130,7 +125,7 @@ func followName(routes []route, name string) (next []route) {
 			}
 			r.Tagged, r.Unset = append(r.Tagged, field.name), field.unset
 			r.Reused = from.Reused || slices.ContainsFunc(holders[field.name], isOther)
-			r.Packed, r.TextDecimal = field.packed, field.textDecimal
+			r.Packed = field.packed
 			r.Foreign = from.Foreign ||
 				len(field.owners) > 0 && !slices.ContainsFunc(field.owners, func(owner string) bool { return owners[owner] })
 			next = append(next, r)
@@ -251,8 +246,7 @@ func (t *avroTypes) fieldsOf(node *avro.SchemaNode, namespace string) fieldListe
 		case node.Items != nil:
 			return t.fieldsOf(node.Items, namespace)(name)
 		case node.Values != nil:
-			inner := t.fieldsOf(node.Values, namespace)
-			return []namedField{{name: name, fields: inner, textDecimal: t.textDecimal(node.Values, namespace)}}
+			return []namedField{{name: name, fields: t.fieldsOf(node.Values, namespace)}}
 		case node.Branches != nil:
 			return t.fieldsOfUnion(node.Branches, namespace, name)
 		default:
@@ -265,27 +259,11 @@ func (t *avroTypes) fieldsOf(node *avro.SchemaNode, namespace string) fieldListe
 				within := full[:max(strings.LastIndexByte(full, '.'), 0)]
 				fields = append(fields, namedField{
 					name: field.Name, aliases: field.Aliases, owners: owners, fields: t.fieldsOf(&field.Type, within),
-					textDecimal: t.textDecimal(&field.Type, within),
 				})
 			}
 			return fields
 		}
 	}
-}
-
-// textDecimal returns Spelling.TextDecimal for a type, its items or its branches.
-func (t *avroTypes) textDecimal(node *avro.SchemaNode, namespace string) logical.Type {
-	if node = t.resolve(node, namespace); node.Items != nil {
-		return t.textDecimal(node.Items, namespace)
-	}
-	as := logical.OfAvro(node)
-	for i := 0; i < len(node.Branches) && !as.IsTextDecimal(); i++ {
-		as = t.textDecimal(&node.Branches[i], namespace)
-	}
-	if !as.IsTextDecimal() {
-		return logical.Type{}
-	}
-	return as
 }
 
 func (t *avroTypes) fieldsOfUnion(branches []avro.SchemaNode, namespace, name string) (fields []namedField) {

@@ -249,6 +249,9 @@ func (x *erasing) findRows(ctx context.Context, table *iceberg.Table, file *iceb
 		}
 		switch {
 		case offset.Null || !x.covers(partition, offset.Number, timestampMs):
+		case values != nil && offset.Number >= x.lost[partition].Offset && // below it, the row may be another record's
+			x.Values.Found(partition, offset.Number, timestampMs):
+			erased = true
 		case values != nil:
 			erased, err = values.matches(row)
 		case x.selects(partition, offset.Number, timestampMs, key):

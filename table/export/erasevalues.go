@@ -25,6 +25,10 @@ type Values struct {
 	Fields []schema.Spelling
 	// Has reports whether a value of one of the fields is to be erased.
 	Has func(term.Value) bool
+	// Found reports whether a record matched in the topic, in which case its row is erased whatever its cells are.
+	Found func(partition int32, offset, timestampMs int64) bool
+	// FoundAll is false if Found lacks records that the topic had.
+	FoundAll bool
 	// NewMatcher returns a Matcher for one goroutine.
 	NewMatcher func() Matcher
 	// Unreached is called, at the end of Erase, with each kind of row that may have been missed.
@@ -58,6 +62,9 @@ func (x *erasing) reportUnreached() {
 	// A repeated erasure reads no data file, and so cannot know.
 	if x.undecoded.Load() || layout.Schema == SchemaRaw && len(x.Values.Fields) > 0 && !x.examined.Load() {
 		x.Values.Unreached("rows or dead letters that cannot be decoded")
+	}
+	if layout.Schema != SchemaRaw && len(x.Values.Fields) > 0 && (!x.Values.FoundAll || len(x.lost) > 0) {
+		x.Values.Unreached("rows that show a listed id in another form")
 	}
 	for _, field := range x.Values.Fields {
 		path := tableoption.RowPath(layout.Schema, layout.Mode, field.Path)

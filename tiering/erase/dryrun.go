@@ -85,8 +85,9 @@ const localWeight = rewrite.ScanBytes
 // count is a dry run in progress.
 type count struct {
 	*Eraser
-	matched []atomic.Bool // for each key list entry, whether a record matched it
-	room    *rewrite.Room
+	matched  []atomic.Bool // for each key list entry, whether a record matched it
+	room     *rewrite.Room
+	addsRows bool // whether the list must identify the matching records
 
 	mu       sync.Mutex // guards the field below
 	estimate Estimate
@@ -122,7 +123,7 @@ func (r *Eraser) DryRun(ctx context.Context, request Request) (Estimate, error) 
 // count reads the records below x.ends. The caller holds r.counting.
 func (r *Eraser) count(ctx context.Context, x *Examined) (Estimate, error) {
 	c := &count{Eraser: r, matched: make([]atomic.Bool, x.List.Len()), room: rewrite.NewRoom(shares)}
-	c.estimate.Entries = int64(x.List.Len())
+	c.estimate.Entries, c.addsRows = int64(x.List.Len()), x.needsRows()
 	group, counting := errgroup.WithContext(ctx)
 	group.SetLimit(objectstore.MaxRequests)
 	for i, covered := range x.ends {
@@ -136,6 +137,9 @@ func (r *Eraser) count(ctx context.Context, x *Examined) (Estimate, error) {
 	}
 	if err := group.Wait(); err != nil {
 		return Estimate{}, fmt.Errorf("read topic %q: %w", x.Topic, err)
+	}
+	if c.addsRows {
+		x.List.FinishRows(!x.resumed)
 	}
 	c.estimate.Matched = make([]bool, len(c.matched))
 	for i := range c.matched {
@@ -242,9 +246,12 @@ func (t *target) visitLocal(batches []byte, visit func(record.Batch) error) (nex
 // counter returns a visitor that counts matching records. It skips batches that were already counted, which can
 // reappear after a segment merge.
 func (c *count) counter(t *target, into *Estimate) func(record.Batch) error {
-	visit := t.visitor(func(offset int64, m *keylist.Match) error {
+	visit := t.visitor(func(offset, timestampMs int64, m *keylist.Match) error {
 		for _, entry := range m.Entries {
 			c.matched[entry].Store(true)
+		}
+		if c.addsRows && len(m.Entries) > 0 {
+			t.list.AddRow(t.partition, offset, timestampMs)
 		}
 		if m.Erase {
 			into.Records++

@@ -39,6 +39,8 @@ type Examined struct {
 	topic *image.Topic
 	ends  []image.ErasedPartition // the high watermarks when the request was received
 	read  bool                    // whether a check depends on the records below ends, so that no others may be erased
+	// resumed is true if the erasure has started, and may have removed records.
+	resumed bool
 }
 
 // begin looks up the topic of a request and its high watermarks.
@@ -158,12 +160,10 @@ func undecodableText(found *Estimate) string {
 		first.Partition, first.Offset, first.Reason)
 }
 
-// listDecimals is the advice for a decimal that a table stores as text.
-const listDecimals = "list each id also as the table shows it, as a number with all its decimal places, such as 1.50"
-
-// convertsDecimals reports whether a topic has a table that follows the schemas of its records.
-func convertsDecimals(export settings.Export) bool {
-	return export.Schema == "registry" || export.Schema == "connect" || export.Mode == "debezium"
+// needsRows reports whether the request names a field that the topic's table may have converted.
+func (x *Examined) needsRows() bool {
+	export := settings.ExportOf(x.topic.Configs)
+	return x.List.Terms() != nil && len(x.List.Spellings()) > 0 && export.Table != "" && export.Schema != "raw"
 }
 
 // checkTable refuses fields by which the rows of the topic's table cannot be found.
@@ -172,7 +172,6 @@ func (x *Examined) checkTable() error {
 	var absent, present []string
 	for _, s := range x.List.Spellings() {
 		field := term.Term{Path: s.Path}.Field()
-		_, unlisted := x.List.TextDecimal(s.Path)
 		switch path := tableoption.RowPath(export.Schema, export.Mode, s.Path); {
 		case path == nil:
 			absent = append(absent, field)
@@ -182,9 +181,6 @@ func (x *Examined) checkTable() error {
 		case x.Table.Excludes != nil && x.Table.Excludes(path):
 			return refuse("table %s excludes the field %s, so its rows cannot be found: erase by key or header, or unset "+
 				"%s and delete the table", export.Table, field, settings.ExportTable)
-		case unlisted && convertsDecimals(export):
-			return refuse("table %s stores the decimal field %s as text, by which the file would not find all rows: %s, "+
-				"or erase by key or header", export.Table, field, listDecimals)
 		default:
 			present = append(present, field)
 		}

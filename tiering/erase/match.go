@@ -88,7 +88,7 @@ func (t *target) mayBeIn(tree *manifest.Tree, entry command.SegmentEntry) bool {
 
 // visitor returns a function that calls match with each result of finder.find for a batch. The function is not safe
 // for concurrent use.
-func (t *target) visitor(match func(offset int64, m *keylist.Match) error) func(record.Batch) error {
+func (t *target) visitor(match func(offset, timestampMs int64, m *keylist.Match) error) func(record.Batch) error {
 	var records record.Iterator
 	f, seen := t.finder(), 0
 	return func(batch record.Batch) error {
@@ -101,7 +101,7 @@ func (t *target) visitor(match func(offset int64, m *keylist.Match) error) func(
 				t.heavy.Yield()
 			}
 			if m := f.find(batch, records.Record()); m != nil {
-				if err := match(records.Offset(), m); err != nil {
+				if err := match(records.Offset(), records.Timestamp(), m); err != nil {
 					return err
 				}
 			}
@@ -125,7 +125,7 @@ func isDamage(err error) bool {
 
 var errMatch = errors.New("found a match")
 
-func stopAtMatch(_ int64, m *keylist.Match) error {
+func stopAtMatch(_, _ int64, m *keylist.Match) error {
 	if m.Erase {
 		return errMatch
 	}

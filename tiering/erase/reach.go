@@ -10,6 +10,7 @@ import (
 	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/internal/term"
 	"github.com/firnlog/firn/metastore/image"
+	"github.com/firnlog/firn/tiering/erase/keylist"
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
@@ -140,16 +141,20 @@ func (r *Eraser) noteReach(x *Examined) {
 	if x.List.Terms() == nil || export.Table == "" {
 		return
 	}
-	if export.Schema != "raw" {
+	if x.needsRows() {
 		for _, s := range x.List.Spellings() {
 			if s.Reused {
 				miss("rows of table "+export.Table+" that have the field only in a column for its reused name "+
 					term.Term{Path: s.Path}.Field(), "Check the table afterwards.")
 			}
-			if asText, _ := x.List.TextDecimal(s.Path); asText && convertsDecimals(export) && (compacts || x.hasOlderRows()) {
-				miss("older rows of table "+export.Table+" whose decimal "+term.Term{Path: s.Path}.Field()+
-					" is not listed as the table shows it", "To reach them, "+listDecimals+".")
-			}
+		}
+		const advice = "If the field is a decimal or has changed its type, list each id also as the table shows it."
+		if !x.List.HasAllRows() { // the table's confirmation adds this to the receipt
+			x.Notes = append(slices.Clip(x.Notes), fmt.Sprintf("More than %d records match, so table %s finds the rows of the "+
+				"others only by value. %s", keylist.MaxRows, export.Table, advice))
+		}
+		if compacts || x.hasOlderRows() {
+			miss("older rows of table "+export.Table+" that show a listed id in another form", advice)
 		}
 	}
 	if x.Undecodable == EraseUndecodable {

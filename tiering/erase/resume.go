@@ -55,7 +55,7 @@ func (r *Eraser) readSchemas(ctx context.Context, x *Examined, e *image.Erasure)
 		return err
 	}
 	defer leave()
-	x.ends = x.ends[:min(len(x.ends), len(e.Partitions))]
+	x.ends, x.resumed = x.ends[:min(len(x.ends), len(e.Partitions))], true
 	for i := range x.ends {
 		x.ends[i].End = min(x.ends[i].End, e.Partitions[i].End)
 	}

@@ -54,11 +54,6 @@ func (t Type) EndsInZ() bool {
 	return t.Unit == 0 && (t.Kind == Date || t.Kind == TimeOfDay || t.Kind == LocalTimestamp)
 }
 
-// IsTextDecimal reports whether t is a decimal that no decimal column can hold, so that a table stores it as text.
-func (t Type) IsTextDecimal() bool {
-	return t.Kind == VariableDecimal || t.Kind == Decimal && max(t.Precision-t.Scale, 0)+max(t.Scale, 0) > defaultPrecision
-}
-
 // OfConnect returns the type with a name of Kafka Connect or Debezium. parameter returns the text of a parameter.
 // valid is false for a decimal without a scale.
 func OfConnect(name string, parameter func(name string) string) (t Type, valid bool) {

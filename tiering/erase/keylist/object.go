@@ -22,7 +22,7 @@ const (
 	entryBytes  = 16
 	ofValues    = 2
 	// MaxBytes is the size of the longest encoded list. JSON may double the size of a schema's text.
-	MaxBytes = headerBytes + 2*MaxEntries*entryBytes + 2*schema.MaxFixedBytes + crc32.Size
+	MaxBytes = headerBytes + 2*MaxEntries*entryBytes + 2*schema.MaxFixedBytes + MaxRows*maxRowBytes + crc32.Size
 )
 
 func encodedBytes(entries int) int { return headerBytes + entries*entryBytes + crc32.Size }

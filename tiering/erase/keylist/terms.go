@@ -33,8 +33,9 @@ type content struct {
 
 	mu        sync.Mutex        // guards the fields below
 	Spellings []schema.Spelling `json:"spellings"`
-
-	textDecimals map[string]bool // by field, the result unlisted of List.TextDecimal
+	Rows      []row             `json:"rows,omitempty"`
+	AllRows   bool              `json:"all_rows,omitempty"`
+	overflow  bool              // true if Rows lacks a record
 }
 
 // parseTerms returns the terms with the given names, sorted and distinct.
@@ -126,7 +127,7 @@ func (l *List) WithSchemas(ctx context.Context, source schema.Source, topic stri
 	next := *l
 	next.content = &content{
 		Names: l.content.Names, terms: l.content.terms, EraseUndecodable: eraseUndecodable,
-		Schemas: schema.NewFixed(ctx, source, topic), textDecimals: map[string]bool{},
+		Schemas: schema.NewFixed(ctx, source, topic),
 	}
 	for _, t := range l.content.terms {
 		if t.IsField() {
@@ -206,11 +207,6 @@ type Matcher struct {
 	writers map[schema.ID]*schema.Writer
 	renamed map[writtenType]*term.Reader // reads the other names that a type has for the fields; nil if it has none
 
-	// The fields for checkDecimals: those of each type, and those of the latest schema of Kafka Connect.
-	decimals      map[writtenType][]schema.Spelling
-	connectSchema []byte
-	connectFields []schema.Spelling
-
 	match   Match
 	written writtenType    // of the current record
 	decoded schema.Decoded // of the current record
@@ -228,7 +224,7 @@ func (l *List) Matcher() *Matcher {
 		return nil
 	}
 	m := &Matcher{list: l, writers: map[schema.ID]*schema.Writer{}, renamed: map[writtenType]*term.Reader{}}
-	m.reader, m.decimals = term.NewReader(l.content.terms, m.decode), map[writtenType][]schema.Spelling{}
+	m.reader = term.NewReader(l.content.terms, m.decode)
 	return m
 }
 
@@ -267,9 +263,6 @@ func (m *Matcher) Match(value []byte, headers iter.Seq2[[]byte, []byte]) (*Match
 	if m.match.Erase = len(m.match.Entries) > 0; !m.match.Erase && result.Undecodable != nil {
 		m.match.Undecodable = result.Undecodable
 		m.match.Erase = c.EraseUndecodable && !errors.Is(result.Undecodable, schema.ErrNotFixed)
-	}
-	if !c.saved && c.field().IsField() && result.Undecodable == nil {
-		m.checkDecimals(value)
 	}
 	return &m.match, nil
 }
@@ -324,11 +317,6 @@ func (m *Matcher) otherNames() (others []term.Term, _ error) {
 			return nil, err
 		}
 		for _, s := range spellings {
-			if s.TextDecimal.IsTextDecimal() && !c.saved {
-				if c.noteTextDecimal(s.Path, false); s.Written {
-					m.decimals[m.written] = append(m.decimals[m.written], s)
-				}
-			}
 			other := term.Term{Path: s.Path}
 			switch c.note(s); {
 			case c.asksFor(s.Path):

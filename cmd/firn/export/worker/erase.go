@@ -81,7 +81,10 @@ func valuesOf(list *keylist.List, unreached func(rows string)) *export.Values {
 			return err == nil && m.Erase, err == nil && !m.Erase && m.Undecodable != nil, err
 		}
 	}
-	return &export.Values{Fields: list.Spellings(), Has: list.HasValue, NewMatcher: newMatcher, Unreached: unreached}
+	return &export.Values{
+		Fields: list.Spellings(), Has: list.HasValue, Found: list.HasRow, FoundAll: list.HasAllRows(),
+		NewMatcher: newMatcher, Unreached: unreached,
+	}
 }
 
 func (w *worker) decodeKeys(ctx context.Context, request tables.Keys) (tables.DecodedKeys, error) {
