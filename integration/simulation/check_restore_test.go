@@ -389,15 +389,14 @@ func (a *actor) expectRestoredLog(b *backup, log remoteLog, restored firn.Restor
 
 // mayBeCompacted reports whether a partition was compacted, and nothing in the model forbids the removal of a record.
 func (a *actor) mayBeCompacted(id kafka.TopicIDPartition, offset int64) bool {
-	return slices.ContainsFunc(a.allPartitions(), func(p *partition) bool {
-		p.model.mu.Lock()
-		defer p.model.mu.Unlock()
-		if p.id != id || p.compacted.IsZero() {
-			return false
-		}
-		f := p.factAt(offset)
-		return f == nil || f.transaction != nil || p.mayBeCompacted(offset) // judge decides whether it was aborted
-	})
+	a.model.mu.Lock()
+	defer a.model.mu.Unlock()
+	h := a.model.historyByID[id] // it outlasts a deleted topic
+	if h == nil || h.compacted.IsZero() {
+		return false
+	}
+	f := h.factAt(offset)
+	return f == nil || f.transaction != nil || h.mayBeCompacted(offset) // judge decides whether it was aborted
 }
 
 // expectRestoredOffsets checks that each offset is back, moved to the end of its log at most, or as the report says.
