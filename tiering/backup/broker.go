@@ -42,6 +42,8 @@ type broker struct {
 	restUntil, failedUntil time.Time
 	failure                string
 	checked                step // the most recent step with actionCheck
+	// lateBefore is the last step.Late of the previous controller. Every check returns it, because a result can be lost.
+	lateBefore time.Duration
 }
 
 // brokerRound is a broker's state during one backup round, which produces one restore point.
@@ -83,7 +85,7 @@ func (b *broker) run(ctx context.Context) {
 		if b.interval.Load() == 0 {
 			b.endRound()
 			b.copier.release(0)
-			b.committed, b.settled, b.checked, last = roundID{}, nil, step{}, result{}
+			b.committed, b.settled, b.checked, b.lateBefore, last = roundID{}, nil, step{}, 0, result{}
 			awaitWake(ctx, b.brokerWake)
 			continue
 		}
@@ -113,9 +115,9 @@ func (b *broker) do(ctx context.Context, s *step) result {
 	if s.Action == actionCheck {
 		done := b.check(s)
 		if s.Round.Term != b.checked.Round.Term {
-			done.Late = b.checked.Late
+			b.lateBefore = b.checked.Late
 		}
-		b.checked = *s
+		b.checked, done.Late = *s, b.lateBefore
 		return done
 	}
 	if s.Action == actionPrepare {

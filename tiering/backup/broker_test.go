@@ -44,3 +44,20 @@ func (frozenBucket) Put(ctx context.Context, _ string, _ io.ReaderAt, _ int64, _
 type noThrottle struct{ Throttle }
 
 func (noThrottle) Spend(context.Context, int64) error { return nil }
+
+// The result of a new controller's first check can arrive too late for it.
+func TestBrokerTellsANewControllerInEveryCheckHowLateTheBackupWas(t *testing.T) {
+	b := &broker{Service: &Service{}, failedUntil: time.Now().Add(time.Hour)}
+	check := func(term, round uint64, late time.Duration) time.Duration {
+		return b.do(t.Context(), &step{Round: roundID{term, round}, Action: actionCheck, Late: late}).Late
+	}
+	check(1, 1, time.Hour)
+	for round := range uint64(2) {
+		if late := check(2, round, time.Second); late != time.Hour {
+			t.Errorf("check %d of the second controller returns %v", round, late)
+		}
+	}
+	if late := check(3, 1, 0); late != time.Second {
+		t.Errorf("the third controller gets %v", late)
+	}
+}
