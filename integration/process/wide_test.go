@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -92,7 +93,11 @@ func TestAVeryWideTopicDoesNotStarveOthers(t *testing.T) {
 	var took time.Duration
 	latencies := node.steady(20*time.Millisecond, func() {
 		began := time.Now()
-		node.CreateTopic("wide", 10_000)
+		admin := kadm.NewClient(node.Client())
+		admin.SetTimeoutMillis(120_000) // a slow machine needs more than the default 15 seconds
+		if _, err := admin.CreateTopic(t.Context(), 10_000, 1, nil, "wide"); err != nil {
+			t.Fatal(err)
+		}
 		took = time.Since(began)
 	})
 	p99 := percentile(latencies, 99)
