@@ -249,11 +249,8 @@ func (x *erasing) findRows(ctx context.Context, table *iceberg.Table, file *iceb
 		}
 		switch {
 		case offset.Null || !x.covers(partition, offset.Number, timestampMs):
-		case values != nil && offset.Number >= x.lost[partition].Offset && // below it, the row may be another record's
-			x.Values.Found(partition, offset.Number, timestampMs):
-			erased = true
 		case values != nil:
-			erased, err = values.matches(row)
+			erased, err = values.matches(row, partition, offset.Number, timestampMs)
 		case x.selects(partition, offset.Number, timestampMs, key):
 			erased = true
 		case x.last.Layout.Schema == SchemaRegistry:

@@ -162,7 +162,11 @@ func (x *erasing) rowPaths(all columns.Schema, field schema.Spelling) (paths [][
 }
 
 // matches reads a row, which must follow the previous one.
-func (m *rowMatcher) matches(row int64) (bool, error) {
+func (m *rowMatcher) matches(row int64, partition int32, offset, timestampMs int64) (bool, error) {
+	// Below the lost end, the row may be that of another record.
+	if offset >= m.lost[partition].Offset && m.Values.Found(partition, offset, timestampMs) {
+		return true, nil
+	}
 	m.rows.Reset()
 	for _, leaf := range m.leaves {
 		if err := m.reader.Read(row, leaf, leaf+1, m.rows); err != nil {
