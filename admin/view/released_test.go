@@ -29,7 +29,7 @@ func screenDocuments() []any {
 		TopicLoss{}, MorePartitions{}, Groups{}, Group{}, ResetPlan{}, Reset{}, History{}, TopicHistory{},
 		RestorePreview{}, Session{}, Login{}, TopicLoss{}, Users{}, UserChange{}, ACLs{}, ACLChange{}, ACLDecision{},
 		Quotas{}, Denials{}, MessagesUpdate{}, NewMessage{}, Produced{}, Replay{}, ReplayUpdate{},
-		HistogramUpdate{}, NodeInfo{}, NodeProfiles{}, TopicSizes{}, SettingsPreview{},
+		HistogramUpdate{}, NodeInfo{}, NodeProfiles{}, TopicSizes{}, SettingsPreview{}, DownloadSummary{},
 	}
 }
 
@@ -39,7 +39,7 @@ func featureDocuments() []any {
 		Undo{}, UndoTopic{}, UndoneTopic{}, UndoRecords{}, UndoneRecords{}, UndoDrop{}, Dropped{}, Packing{},
 		PackEstimate{}, PinStatus{}, Erasures{}, Erasure{}, ErasureEstimate{}, TopicTable{}, Subjects{}, Subject{},
 		NewAttachment{}, Attachments{}, Attachment{}, LinkOptions{}, Links{}, Link{}, LinkChange{}, LinkPromotion{},
-		LinkCheck{}, LinkUsers{}, LinkUserResults{}, TierDrop{}, Scrub{},
+		LinkCheck{}, LinkUsers{}, LinkUserResults{}, TierDrop{}, Scrub{}, ErasureOrder{}, ErasureEstimates{},
 	}
 }
 
