@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/state"
@@ -13,7 +14,7 @@ func TestAnInheritedDeletionSparesTopicsThatExistOrCanComeBack(t *testing.T) {
 	m, db, undoable := deletedMachine(t)
 	live, scan := newTopic("live", 1), tierScan(db.Space(state.SpaceTier).Scan)
 	mustApply(t, m, command.CreateTopics{Topics: []command.NewTopic{live}})
-	mustApply(t, m, command.SetFeatureLevel{Name: command.Feature, Level: command.Level11})
+	mustApply(t, m, command.SetFeatureLevel{Name: command.Feature, Level: feature.Inheritance})
 	gone := command.FinalDeletion{ID: id("gone"), Name: "gone", Partitions: 2, Origins: []kafka.UUID{id("old")}}
 	mustApply(t, m, command.Inherit{Deletions: []command.FinalDeletion{{ID: undoable.ID}, {ID: live.ID}, gone}})
 	got, err := scan.inheritance()
@@ -31,7 +32,7 @@ func TestAnInheritedDeletionSparesTopicsThatExistOrCanComeBack(t *testing.T) {
 func TestAnInheritedDeletionReleasesTheObjectsThatARecoveryHasKept(t *testing.T) {
 	m, db, _ := deletedMachine(t)
 	topic, scan := newTopic("outdated", 1), tierScan(db.Space(state.SpaceTier).Scan)
-	mustApply(t, m, command.SetFeatureLevel{Name: command.Feature, Level: command.Level11})
+	mustApply(t, m, command.SetFeatureLevel{Name: command.Feature, Level: feature.Inheritance})
 	mustApply(t, m, command.RestoreTopics{Topics: []command.RestoredTopic{{
 		ID: topic.ID, Name: topic.Name, Origins: []kafka.UUID{m.image.ClusterID},
 		Partitions: []command.RestoredPartition{{
@@ -67,7 +68,7 @@ func TestPredecessorsAreStoredByTheRaiseToLevel11(t *testing.T) {
 			Replicas: topic.Partitions[0].Replicas, Directories: topic.Partitions[0].Directories,
 		}},
 	}}})
-	mustApply(t, m, command.SetFeatureLevel{Name: command.Feature, Level: command.Level11})
+	mustApply(t, m, command.SetFeatureLevel{Name: command.Feature, Level: feature.Inheritance})
 	expect("at level 11", "1 0")
 	mustApply(t, m, command.DeleteTopic{ID: topic.ID})
 	expect("without its topic", "1 1")

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 )
@@ -17,7 +18,7 @@ func TestACommandAboveTheLevelIsRejectedWithTheCommandThatRaisesIt(t *testing.T)
 				t.Fatal(err)
 			}
 		}
-		setLevel(command.Level11)
+		setLevel(feature.Lowest)
 		before, cmd := n.store.Image().Index, command.RaiseCeiling{Ceiling: 1}
 		_, err := n.store.Propose(t.Context(), cmd)
 		if !errors.Is(err, kafka.UnsupportedVersion) || !strings.Contains(err.Error(), "--raise 12") ||
@@ -25,8 +26,8 @@ func TestACommandAboveTheLevelIsRejectedWithTheCommandThatRaisesIt(t *testing.T)
 			t.Errorf("at level 11: %v; the log went from index %d to %d", err, before, n.store.Image().Index)
 		}
 
-		setLevel(command.Level12)
-		setLevel(command.Level11) // a stale command, which is ignored
+		setLevel(feature.Newest)
+		setLevel(feature.Lowest) // a stale command, which is ignored
 		if _, err := n.store.Propose(t.Context(), cmd); !errors.Is(err, kafka.UnknownTopicID) {
 			t.Errorf("at level 12 the command does not reach the state machine: %v", err)
 		}

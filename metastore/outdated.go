@@ -122,9 +122,9 @@ func (s *Store) YieldToOlder() {
 	}
 }
 
-// StopOlder returns a command that changes nothing, and that no release before 0.7 can decode. The state machine of
+// StopOlder returns a command that changes nothing, and that no release before 0.8 can decode. The state machine of
 // such a node stops at it, and so does the node. Nothing else stops a dedicated controller, which has no registration.
-func StopOlder() command.Command { return command.ForgetPredecessor{} }
+func StopOlder() command.Command { return command.SaveOutcome{} }
 
 // stopIfOlder appends StopOlder if a node replicates the log at feature.Lowest or above, and does not support it. That
 // node may have received a snapshot instead of the upgrade's own StopOlder.
@@ -133,7 +133,7 @@ func (s *Store) stopIfOlder(ctx context.Context, from peer.Identity, features []
 		!s.members.follows(from.Directory) {
 		return
 	}
-	s.options.Logger.Warn("stopping a node that runs a release before 0.7; start it with this release", "node", from.Node)
+	s.options.Logger.Warn("stopping a node that runs a release before 0.8; start it with this release", "node", from.Node)
 	_ = s.append(ctx, StopOlder()) // after a failure, the node reports again
 }
 

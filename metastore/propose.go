@@ -80,11 +80,9 @@ func (s *Store) commit(ctx context.Context, cmd command.Command) applied {
 
 func (s *Store) commitAtAnyLevel(ctx context.Context, cmd command.Command) applied {
 	start := time.Now()
-	level := s.Latest().FeatureLevel(command.Feature)
-	if err := command.CheckLevel(cmd, level); err != nil {
+	if err := command.CheckLevel(cmd, s.Latest().FeatureLevel(command.Feature)); err != nil {
 		return applied{err: err}
 	}
-	cmd = command.AtLevel(cmd, level)
 	// Check that the command can be decoded. Otherwise it would stop the state machine, now and at every restart.
 	data := command.Encode(cmd)
 	if _, err := command.Decode(data); err != nil {

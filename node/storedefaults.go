@@ -9,7 +9,6 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/retry"
 	"github.com/firnlog/firn/internal/settings"
@@ -90,8 +89,7 @@ func (s *storeDefaults) apply(ctx context.Context) (err error) {
 		b.PublishVerifiedStore()
 	}
 	img := b.Meta.Image()
-	if img.Controller != b.Config.NodeID || len(withoutStore(img, b.Config.NodeID)) > 0 ||
-		!img.AllBrokersSupport(feature.SafeDefaults) {
+	if img.Controller != b.Config.NodeID || len(withoutStore(img, b.Config.NodeID)) > 0 {
 		return nil
 	}
 	// The topics come first, because they need no request to the store.

@@ -19,6 +19,7 @@ import (
 
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/broker/storage"
+	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/heavy"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/settings"
@@ -179,8 +180,8 @@ func start(t testing.TB, d *disks, s setup) *broker {
 	b.run(ctx, b.meta.Run)
 	must(t, b.meta.WaitReady(ctx))
 	b.propose(command.InitCluster{ClusterID: testCluster})
-	if !b.meta.Image().Supports(command.Level11) {
-		b.propose(command.SetFeatureLevel{Name: command.Feature, Level: command.Level11})
+	if !b.meta.Image().Supports(feature.Lowest) {
+		b.propose(command.SetFeatureLevel{Name: command.Feature, Level: feature.Lowest})
 	}
 	b.openLogs(ctx, logger)
 	b.packer = b.newPacker()

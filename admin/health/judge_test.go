@@ -18,7 +18,7 @@ type brokers = []kafka.BrokerID
 
 // well is a cluster of three in which nothing is wrong. Topic orders has three partitions.
 func well() *Facts {
-	f := &Facts{Now: time.Unix(1e9, 0), Node: 1, Image: image.Empty().WithFeatureLevel(command.Feature, feature.ElectionCeilings)}
+	f := &Facts{Now: time.Unix(1e9, 0), Node: 1, Image: image.Empty().WithFeatureLevel(command.Feature, feature.Newest)}
 	f.Quorum.Leader = 1
 	for id := kafka.BrokerID(1); id <= 3; id++ {
 		f.broker(id, func(*image.Broker) {})
@@ -33,7 +33,7 @@ func well() *Facts {
 }
 
 func (f *Facts) broker(id kafka.BrokerID, change func(*image.Broker)) {
-	broker := &image.Broker{ID: id, Features: []image.FeatureRange{{Name: command.Feature, Max: feature.ElectionCeilings}}}
+	broker := &image.Broker{ID: id, Features: []image.FeatureRange{{Name: command.Feature, Max: feature.Newest}}}
 	change(broker)
 	f.Image = f.Image.WithBroker(broker)
 }

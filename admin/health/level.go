@@ -4,7 +4,6 @@ import (
 	"fmt"
 
 	"github.com/firnlog/firn/admin/view"
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
@@ -36,10 +35,6 @@ func (j *judge) featureLevel() {
 		what = fmt.Sprintf("The cluster is at feature level %d, and only some of its brokers support level %d.",
 			level, highest)
 		advice = "Upgrade " + ids("broker", older) + ". " + advice
-	}
-	if level < feature.ElectionCeilings && feature.ElectionCeilings <= highest {
-		what += " Until the level is raised, after an unclean election for a lost disk, new records get the offsets of " +
-			"those that the continuous backup lacked."
 	}
 	j.find("feature_level", view.Notice, &subject{count: 1, brokers: older}, what,
 		advice+"`"+command.RaiseCommand(highest)+"`.")

@@ -10,7 +10,7 @@ import (
 )
 
 func TestASingleNodeIsToldWhatLevel12Protects(t *testing.T) {
-	for own, told := range map[int16]bool{feature.Lowest: false, feature.ElectionCeilings: true} {
+	for own, told := range map[int16]bool{feature.Lowest: false, feature.Newest: true} {
 		img := image.Empty().WithFeatureLevel(command.Feature, feature.Lowest).WithBroker(&image.Broker{ID: 1})
 		facts := &Facts{Node: 1, OwnLevel: own, Image: img}
 		text := ""

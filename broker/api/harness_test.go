@@ -106,7 +106,7 @@ func newTestNodeOn(t *testing.T, files vfs.FS, static map[string]string, policy 
 			dir := n.logs.Directories()[0]
 			return []LogDirectory{{ID: dir.ID, Path: dir.Path, TotalBytes: 456, UsableBytes: 123}}
 		},
-		Quorum: n.meta, Features: []command.FeatureRange{{Name: "firn.version", Max: command.Level12}},
+		Quorum: n.meta, Features: []command.FeatureRange{{Name: "firn.version", Max: feature.Newest}},
 		DeleteTopicEnable: true, FetchMaxBytes: 50 << 20, FetchSessionSlots: 3, RemoteListOffsetsTimeout: aSecond,
 		VerifyTransactions: func() bool { return true },
 	})

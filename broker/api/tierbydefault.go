@@ -1,11 +1,8 @@
 package api
 
 import (
-	"fmt"
 	"slices"
 
-	"github.com/firnlog/firn/internal/feature"
-	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
@@ -41,17 +38,9 @@ func (h *Handlers) checkTopicChange(img *image.Image, before, after map[string]s
 	if err := img.CheckSettings(image.Registry, image.TopicInfo{Configs: before}, after); err != nil {
 		return err
 	}
-	if value := after[settings.RemotePack]; settings.ForcesCodec(value) && !img.Supports(feature.Columns) {
-		return fmt.Errorf("%s=%s needs feature level %d: run `firn cluster feature-level --raise %[3]d`: %w",
-			settings.RemotePack, value, feature.Columns, kafka.InvalidConfig)
-	}
 	broker := h.options.Layers(img).Lookup
 	if err := settings.CheckTopicChange(before, after, broker); err != nil {
 		return err
-	}
-	if settings.IndexesFields(after) && !img.Supports(feature.FieldIndexes) {
-		return fmt.Errorf("a field in %s requires feature level %d: upgrade all nodes, then run `%s`: %w", settings.Index,
-			feature.FieldIndexes, command.RaiseCommand(feature.FieldIndexes), kafka.InvalidConfig)
 	}
 	return settings.CheckSharedStore(before, after, broker, max(len(img.Brokers), len(img.Voters)))
 }

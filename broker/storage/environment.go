@@ -23,7 +23,7 @@ type environment struct {
 	started        time.Time
 	trustWindow    time.Duration
 	countMarkers   bool         // ManagerOptions.LookupsCountMarkers
-	mayJournal     func() bool  // ManagerOptions.Journal
+	hasJournal     bool         // ManagerOptions.Journal
 	journaled      atomic.Int32 // the number of segments that are held open for a journal
 	journals       []*journal   // one for each log directory
 

@@ -71,9 +71,13 @@ func newJournal(dir *directory) *journal {
 	return j
 }
 
-// run starts the journal as soon as ManagerOptions.Journal allows it, and then serves flushes until ctx is done.
+// run starts the journal, if ManagerOptions.Journal is set, and then serves flushes until ctx is done.
 func (j *journal) run(ctx context.Context) error {
-	for !j.dir.env.mayJournal() || j.start() != nil {
+	if !j.dir.env.hasJournal {
+		<-ctx.Done()
+		return nil
+	}
+	for j.start() != nil {
 		if retry.Sleep(ctx, journalStartDelay) != nil {
 			return nil
 		}

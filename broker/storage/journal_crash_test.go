@@ -12,7 +12,7 @@ import (
 	"github.com/firnlog/firn/internal/vfs"
 )
 
-func withJournal(o *ManagerOptions) { o.Journal = func() bool { return true } }
+func withJournal(o *ManagerOptions) { o.Journal = true }
 
 func startJournals(t tb, m *Manager) {
 	t.Helper()

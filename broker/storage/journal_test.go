@@ -247,7 +247,7 @@ func TestJournalRecordsThatASegmentLacksAreNamedByDumpAndVerify(t *testing.T) {
 func runLogs(t testing.TB, d *disk, count int, change ...func(*ManagerOptions)) (logs []*Log) {
 	t.Helper()
 	m, _ := d.start(t, Config{}, change...)
-	if m.env.mayJournal() {
+	if m.env.hasJournal {
 		startJournals(t, m)
 	}
 	for i := range count {
@@ -336,27 +336,6 @@ func TestJournalSharesSyncsAndSyncsEachSegmentOnceAMinute(t *testing.T) {
 			if got := counts.after(0); err != nil || !maps.Equal(got, map[string]int{want: 1}) {
 				t.Errorf("the flush of %d records: %v, %v", records, got, err)
 			}
-		}
-	})
-}
-
-func TestJournalStartsOnlyOnceItIsAllowed(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var counts syncCounts
-		d, from := counts.disk(), time.Now().Add(time.Minute)
-		l := runLogs(t, d, 1, func(o *ManagerOptions) { o.Journal = func() bool { return time.Now().After(from) } })[0]
-		for _, want := range []string{"segment", "journal"} {
-			var got map[string]int
-			for range 2 { // the first flush with a journal begins a generation
-				counts.after(0)
-				appendBatch(t, l, batchOf(1, 1), 1, 1)
-				got = counts.after(time.Second)
-			}
-			_, err := d.fs.Stat(journalPaths(oldDir)[0])
-			if !maps.Equal(got, map[string]int{want: 1}) || (err == nil) != (want == "journal") {
-				t.Errorf("want a sync of the %s: %v, %v", want, got, err)
-			}
-			time.Sleep(time.Minute)
 		}
 	})
 }

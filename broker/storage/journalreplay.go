@@ -132,7 +132,7 @@ func (m *Manager) replayJournals() error {
 		}
 		names := journalPaths(dir.path)
 		if _, err := m.env.fs.Stat(path.Join(dir.path, cleanMarkerName)); err == nil ||
-			!m.env.mayJournal() && m.isGone(names[0]) && m.isGone(names[1]) {
+			!m.env.hasJournal && m.isGone(names[0]) && m.isGone(names[1]) {
 			continue
 		}
 		switch err := m.replay(dir.journal, find()); {

@@ -34,9 +34,8 @@ type ManagerOptions struct {
 	SyncStore    func() error
 	Policy       FlushPolicy // the initial policy of each log; see Log.SetPolicy
 	ReserveBytes int64       // firn.log.dirs.reserve.bytes; 0 = none
-	// Journal reports whether the log directories may have a journal, which lets logs share a sync. Once it has returned
-	// true, they keep it. Nil means never. Load replays an existing journal in any case.
-	Journal func() bool
+	// Journal gives each log directory a journal, which lets logs share a sync. Load replays an existing one in any case.
+	Journal bool
 	// MetadataDir is the directory of the node's databases; ReserveBytes applies to it too. MetadataFull, which may be
 	// nil, reports whether the databases have run out of disk space.
 	MetadataDir        string
@@ -239,9 +238,7 @@ func newEnvironment(opts ManagerOptions) (*environment, error) {
 	if env.metadataFull = opts.MetadataFull; env.metadataFull == nil {
 		env.metadataFull = func() bool { return false }
 	}
-	if env.mayJournal = opts.Journal; env.mayJournal == nil {
-		env.mayJournal = func() bool { return false }
-	}
+	env.hasJournal = opts.Journal
 	if env.remote == nil {
 		env.remote = func(kafka.TopicIDPartition) (RemoteRange, bool) { return RemoteRange{}, false }
 	}

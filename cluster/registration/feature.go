@@ -1,12 +1,15 @@
 package registration
 
-import "github.com/firnlog/firn/metastore/command"
+import (
+	"github.com/firnlog/firn/internal/feature"
+	"github.com/firnlog/firn/metastore/command"
+)
 
 const (
 	// Feature names the feature whose level selects the cluster's storage formats.
 	Feature = command.Feature
 	// NewestLevel is the highest feature level that this release supports.
-	NewestLevel = command.Level12
+	NewestLevel = feature.Newest
 )
 
 // Features returns the features that this release supports, with their ranges of levels. The range starts at 0,

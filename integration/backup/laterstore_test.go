@@ -13,7 +13,7 @@ import (
 	"github.com/firnlog/firn"
 	"github.com/firnlog/firn/cluster/registration"
 	"github.com/firnlog/firn/integration/testbed"
-	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/internal/feature"
 )
 
 const tieredSetting = "remote.storage.enable"
@@ -137,7 +137,7 @@ func TestStoreDefaultsWaitForABrokerWithAnotherStore(t *testing.T) {
 
 func TestStoreDefaultsWaitForTheLastOlderBroker(t *testing.T) {
 	withDefault(t, 3, func(c *testbed.Cluster) {
-		c.Member(3).Features = registration.FeaturesUpTo(command.Level11)
+		c.Member(3).Features = registration.FeaturesUpTo(feature.Lowest)
 		c.SetStore("", c.Voters...)
 		c.Begin(c.Voters...)
 		createPlain(c, "t")

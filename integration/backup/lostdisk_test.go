@@ -15,7 +15,7 @@ import (
 	"github.com/firnlog/firn"
 	"github.com/firnlog/firn/integration/machine"
 	"github.com/firnlog/firn/integration/testbed"
-	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/tiering/objectstore/objectstoretest"
 )
 
@@ -103,7 +103,7 @@ func TestAutomaticUncleanElectionTakesTheBackup(t *testing.T) {
 }
 
 func TestElectionTakesTheBackupWithoutACeilingAtLevel11(t *testing.T) {
-	besideOnlyReplica(t, []string{fmt.Sprint("firn.initial.version=", command.Level11)}, func(c *testbed.Cluster) {
+	besideOnlyReplica(t, []string{fmt.Sprint("firn.initial.version=", feature.Lowest)}, func(c *testbed.Cluster) {
 		writeAndLose(c, "a b c", 4)
 		c.Must(c.Elect(kadm.ElectLiveReplica, "t"))
 		expectBack(c, "a b c", 2)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strconv"
 
+	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
@@ -40,7 +41,7 @@ func Register(ctx context.Context, meta Metadata) error {
 	for number := range Brokers {
 		_, err := meta.Propose(ctx, command.AdmitBroker{
 			ID: Broker(number), Replaces: -1, Directories: []kafka.UUID{directory(number, 0), directory(number, 1)},
-			Features: []command.FeatureRange{{Name: command.Feature, Max: command.Level12}},
+			Features: []command.FeatureRange{{Name: command.Feature, Max: feature.Newest}},
 		})
 		if err != nil {
 			return fmt.Errorf("register broker %d: %w", Broker(number), err)

@@ -234,7 +234,7 @@ func TestRestoreAddsNoTopicToANodeThatCannotContinueItsErasure(t *testing.T) {
 		if _, added := e.Inspect(1).Image().Topic("t"); added {
 			t.Fatal("the node has the topic without its erasure")
 		}
-		e.RaiseLevel(feature.ErasureTerms)
+		e.RaiseLevel(feature.Newest)
 		e.Stop(1)
 		e.Restore(1, options)
 		e.Begin(1)

@@ -63,7 +63,7 @@ func lostOnlyReplica(e *episode) {
 // expectComeback returns nil unless a node, which is down, has the only replica of a partition with a current backup.
 func (e *episode) expectComeback(id kafka.TopicIDPartition, n *node) *comeback {
 	point := e.newestPoint(e.backupFolder())
-	skipsOffsets := e.newestImage().Supports(feature.ElectionCeilings)
+	skipsOffsets := e.newestImage().Supports(feature.Lowest)
 	e.model.mu.Lock()
 	defer e.model.mu.Unlock()
 	h := e.model.historyByID[id]

@@ -29,7 +29,7 @@ const (
 	FeatureDowngrade = 3
 )
 
-// PreviousRelease returns the features of release 0.7.
+// PreviousRelease returns the features of release 0.8.
 func PreviousRelease() []command.FeatureRange { return registration.FeaturesUpTo(feature.Lowest) }
 
 // BeginAt starts the nodes of a new cluster at a feature level, and waits for them.

@@ -16,8 +16,8 @@ import (
 	"github.com/firnlog/firn/cluster/registration"
 	"github.com/firnlog/firn/integration/machine"
 	"github.com/firnlog/firn/integration/testbed"
+	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
-	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/tiering/objectstore/objectstoretest"
 )
 
@@ -188,26 +188,26 @@ func TestAQuorumRecoveryKeepsAFeatureLevelThatOnlyACheckpointHas(t *testing.T) {
 	settings := []string{"firn.tier.checkpoint.interval.ms=2000", "firn.tier.gc.grace.ms=600000", "firn.tier.roll.ms=2000"}
 	testbed.InCluster(t, 1, 0, settings, func(c *testbed.Cluster) {
 		c.Voters, c.Brokers = []int{1}, []string{testbed.Address(1)}
-		c.BeginAt(command.Level11, 1, 4)
+		c.BeginAt(feature.Lowest, 1, 4)
 		c.CreateOn([]int{1}, "t", testbed.Tiered(nil))
 		sent := c.ProduceBatches("t", 0, 0, 100)
 		c.Sleep(10 * time.Second)
 		c.Stop(4)
-		c.RaiseLevel(command.Level12)
+		c.RaiseLevel(feature.Newest)
 		testbed.Must(t, c.DeleteBelow(50))
 		c.Sleep(10 * time.Second)
 		c.Crash(machine.LoseAllUnsynced, 1)
 		c.Wipe(1)
 		c.Voters, c.Brokers = []int{4}, []string{testbed.Address(4)}
 		options, features := firn.RecoverOptions{Execute: true, Lost: []kafka.BrokerID{1}}, c.Member(4).Features
-		c.Member(4).Features = registration.FeaturesUpTo(command.Level11)
+		c.Member(4).Features = registration.FeaturesUpTo(feature.Lowest)
 		if _, err := c.Recover(4, options); err == nil || !strings.Contains(err.Error(), "newer release") {
 			t.Fatalf("a recovery with an older release: %v", err)
 		}
 		c.Member(4).Features = features
 		testbed.Try(c.Recover(4, options)).OrFail(t)
 		c.Begin(4)
-		c.ExpectLevel(command.Level12)
+		c.ExpectLevel(feature.Newest)
 		testbed.ExpectEqual(t, "log start offset", c.OffsetAt("t", 0, testbed.Earliest), 50)
 		testbed.Try(c.UndoRecords()).OrFail(t)
 		testbed.ExpectSame(t, c.Read("t", 0, 0), sent)

@@ -84,11 +84,10 @@ func TestRetentionKeepsWhatATableLacks(t *testing.T) {
 		tiered, retention string
 		visible           int64
 	}{
-		"hidden by age":     {feature.HiddenForTables, "true", "retention.ms=5000", 200},
-		"hidden by size":    {feature.HiddenForTables, "true", "retention.bytes=0", 200},
-		"at an older level": {feature.HiddenForTables - 1, "true", "retention.ms=5000", 100},
-		"untiered by age":   {feature.HiddenForTables, "false", "retention.ms=5000", 100},
-		"untiered by size":  {feature.HiddenForTables, "false", "retention.bytes=0", 100},
+		"hidden by age":    {feature.Lowest, "true", "retention.ms=5000", 200},
+		"hidden by size":   {feature.Lowest, "true", "retention.bytes=0", 200},
+		"untiered by age":  {feature.Lowest, "false", "retention.ms=5000", 100},
+		"untiered by size": {feature.Lowest, "false", "retention.bytes=0", 100},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withTable(t, test.level, test.tiered, func(c exported) {
@@ -106,7 +105,7 @@ func TestRetentionKeepsWhatATableLacks(t *testing.T) {
 
 func TestRetentionKeepsAllForATableThatHasNeverCommitted(t *testing.T) {
 	for tiered, visible := range map[string]int64{"true": 200, "false": 0} {
-		withTable(t, feature.HiddenForTables, tiered, func(c exported) {
+		withTable(t, feature.Lowest, tiered, func(c exported) {
 			c.breakWarehouse()
 			c.Configure(4, "t", append(testbed.ExportedTo("web.t"), "retention.ms=5000")...)
 			c.ProduceBatches("t", 0, 0, 200)
@@ -118,7 +117,7 @@ func TestRetentionKeepsAllForATableThatHasNeverCommitted(t *testing.T) {
 }
 
 func TestRetentionAsksTheBrokerThatExportsTheTable(t *testing.T) {
-	withTable(t, feature.HiddenForTables, "true", func(c exported) {
+	withTable(t, feature.Lowest, "true", func(c exported) {
 		testbed.Must(t, testbed.Try(c.Admin().UpdatePartitions(c.Ctx(), 2, "t")).OrFail(t).Error())
 		c.MoveReplicas("t", 1, 3, 4)
 		c.AwaitReplicas("t", 1, 3, 4)
@@ -136,7 +135,7 @@ func TestRetentionAsksTheBrokerThatExportsTheTable(t *testing.T) {
 }
 
 func TestRecordsThatAreKeptForATableSurviveARestore(t *testing.T) {
-	withTable(t, feature.HiddenForTables, "true", func(c exported) {
+	withTable(t, feature.Lowest, "true", func(c exported) {
 		c.fallBehind("retention.ms=5000")
 		c.RestoreOnNode4()
 		c.Sleep(overdue)
@@ -147,7 +146,7 @@ func TestRecordsThatAreKeptForATableSurviveARestore(t *testing.T) {
 
 // The plan is stored while the records are still on the disks, so it has no pin, and its next attempt finds a gap.
 func TestAnInterruptedExportDoesNotSkipRecordsThatExpiredMeanwhile(t *testing.T) {
-	withTable(t, feature.HiddenForTables, "true", func(c exported) {
+	withTable(t, feature.Lowest, "true", func(c exported) {
 		c.Configure(4, "t", append(testbed.ExportedTo("web.t"), "firn.remote.roll.ms=10000")...)
 		c.ProduceBatches("t", 0, 0, 100)
 		c.AwaitRows("web.t", 100)
@@ -165,7 +164,7 @@ func TestAnInterruptedExportDoesNotSkipRecordsThatExpiredMeanwhile(t *testing.T)
 }
 
 func TestAnErasureReachesRecordsThatAreKeptForATable(t *testing.T) {
-	withTable(t, feature.HiddenForTables, "true", func(c exported) {
+	withTable(t, feature.Lowest, "true", func(c exported) {
 		c.fallBehind("retention.ms=5000")
 		if status, body := c.HTTP(4, "POST", view.PathErase+"/t?format=offsets", "0:150\n"); status != 200 {
 			t.Fatal(status, body)
@@ -192,7 +191,7 @@ func TestRecordsThatAreGivenUpLeaveALastingGapInTheTable(t *testing.T) {
 		"a drill":           {"true", func(c exported) { c.SetForAll(settings.ExportPaused, "true") }, 100},
 	} {
 		t.Run(name, func(t *testing.T) {
-			withTable(t, feature.HiddenForTables, test.tiered, func(c exported) {
+			withTable(t, feature.Lowest, test.tiered, func(c exported) {
 				c.fallBehind("retention.ms=5000")
 				test.giveUp(c)
 				if c.Sleep(5 * time.Second); test.tiered == "true" {
@@ -214,7 +213,7 @@ func TestRecordsThatAreGivenUpLeaveALastingGapInTheTable(t *testing.T) {
 }
 
 func TestATopicsDeletionDoesNotWaitForItsTable(t *testing.T) {
-	withTable(t, feature.HiddenForTables, "true", func(c exported) {
+	withTable(t, feature.Lowest, "true", func(c exported) {
 		c.fallBehind("retention.ms=5000")
 		c.DeleteTopic("t")
 		c.Within(10*time.Minute, "the objects are collected", func() bool { return len(c.Segments()) == 0 })

@@ -6,7 +6,7 @@ import (
 )
 
 // Release is the name of the release that this source tree belongs to. packaging/release.sh reads this line.
-const Release = "0.8"
+const Release = "0.9"
 
 const modulePath = "github.com/firnlog/firn"
 

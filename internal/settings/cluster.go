@@ -12,7 +12,6 @@ type Cluster struct {
 	Nodes          []Node // sorted by id
 	DynamicDefault map[string]string
 	Defaults       map[string]string // see BrokerLayers.Defaults
-	OlderBrokers   bool              // some registered broker does not support feature.SafeDefaults
 }
 
 // Node holds one node's values for the settings that should be the same across the cluster.
@@ -28,8 +27,7 @@ type Node struct {
 const (
 	// roleKey is the key of the node's role: "broker", or "controller" on a dedicated controller.
 	roleKey = "role"
-	// upgradedKey is published by the nodes that support feature.SafeDefaults. Dedicated controllers have no registration
-	// that could show it.
+	// upgradedKey is read only by nodes of 0.8, which suspend their safe defaults while any node does not publish it.
 	upgradedKey = "safe.defaults"
 	// derivedPrefix plus a setting's name is the key of a default value that the node derived from its other settings.
 	derivedPrefix = "default:"
@@ -108,13 +106,6 @@ func Publish(static BrokerLookup, broker bool) map[string]string {
 }
 
 func (n Node) isBroker() bool { return n.Static[roleKey] == "broker" }
-
-// upgraded reports whether all nodes support feature.SafeDefaults. A node that has just joined, and has not published
-// its settings yet, does not suspend those defaults.
-func (c Cluster) upgraded() bool {
-	return !c.OlderBrokers &&
-		!slices.ContainsFunc(c.Nodes, func(n Node) bool { return n.Static != nil && n.Static[upgradedKey] == "" })
-}
 
 // static looks up a setting in the node's published startup configuration. It is a BrokerLookup.
 func (n Node) static(name string) (value string, explicit bool) {
@@ -203,7 +194,7 @@ func (c Cluster) Apply(own BrokerLayers, broker bool) BrokerLayers {
 	}
 	local := own
 	local.Static = layers.Static
-	c.agreeOnRemoval(layers.Agreed, local.Lookup, incomplete || !c.upgraded())
+	c.agreeOnRemoval(layers.Agreed, local.Lookup, incomplete)
 	return layers
 }
 
@@ -245,7 +236,7 @@ func (c Cluster) Disagreements() []Disagreement {
 		}
 		if values := c.candidates(setting.Name); safer != nil && len(values) > 0 {
 			d.Agreed = safest(values, safer)
-		} else if c.upgraded() {
+		} else {
 			d.Agreed = c.removalInEffect(setting.Name)
 		}
 		found = append(found, d)

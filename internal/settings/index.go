@@ -3,7 +3,6 @@ package settings
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/firnlog/firn/internal/skip"
@@ -17,11 +16,6 @@ const maxIndexedNameBytes = 200
 
 // IndexTerms returns the terms in a topic's overrides. The setting has no broker-level default.
 func IndexTerms(overrides map[string]string) []string { return ParseList(overrides[Index]) }
-
-// IndexesFields reports whether a topic's overrides index a field of the value.
-func IndexesFields(overrides map[string]string) bool {
-	return slices.ContainsFunc(IndexTerms(overrides), skip.IsField)
-}
 
 func indexTerms(value string) error {
 	terms := ParseList(value)

@@ -10,7 +10,7 @@ func ownRows() []row {
 		{"firn.data.dir", String, "./firn-data", ReadOnly, notEmpty, Acts,
 			"The directory for all of the node's data that has no location of its own: log, metadata, bucket, cache."},
 		{"firn.initial.version", Short, "-1", ReadOnly, atLeast(-1), Acts,
-			"The feature level at which a new cluster starts: 11, so that nodes of release 0.7 can join it, or 12; -1 is " +
+			"The feature level at which a new cluster starts: 12, so that nodes of release 0.8 can join it, or 13; -1 is " +
 				"the highest level that all initial voters support. It has no effect on an existing cluster."},
 		{"firn.object.store", String, "file://./firn-data/bucket", ReadOnly, notEmpty, Acts,
 			"URL of the object store: s3://BUCKET/PREFIX?endpoint=URL&path_style=true&region=NAME, the same with minio://, " +

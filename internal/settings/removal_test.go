@@ -18,28 +18,37 @@ func fileOf(line string) BrokerLookup {
 func TestBrokersAgreeOnTheDefaultsThatRemoveRecords(t *testing.T) {
 	for _, test := range []struct {
 		name, own, other string
-		older            bool
 		setting, want    string
 	}{
-		{"a longer value beats the default", "", "log.retention.hours=-1", false, "retention.ms", "-1"},
-		{"so does a shorter one", "", "log.retention.minutes=1", false, "retention.ms", "60000"},
-		{"the longer value wins", "log.retention.ms=5", "log.retention.hours=1", false, "retention.ms", "3600000"},
-		{"no limit wins", "log.retention.bytes=5", "log.retention.bytes=-1", false, "retention.bytes", "-1"},
-		{"tombstones", "", "log.cleaner.delete.retention.ms=999999999", false, "delete.retention.ms", "999999999"},
-		{"undo", "firn.tier.undo.ms=0", "firn.tier.undo.ms=7", false, UndoMs, "7"},
-		{"an unset policy counts", "", "log.cleanup.policy=compact", false, "cleanup.policy", ""},
-		{"the shared policy stays", "", "log.cleanup.policy=compact,delete", false, "cleanup.policy", "delete"},
-		{"an upgrade keeps more at once", "", "log.retention.ms=-1", true, "retention.ms", "-1"},
-		{"an upgrade removes more only at its end", "", "log.retention.ms=1", true, "retention.ms", "604800000"},
-		{"local retention may differ", "", "log.local.retention.ms=1", false, "local.retention.ms", "-2"},
+		{"a longer value beats the default", "", "log.retention.hours=-1", "retention.ms", "-1"},
+		{"so does a shorter one", "", "log.retention.minutes=1", "retention.ms", "60000"},
+		{"the longer value wins", "log.retention.ms=5", "log.retention.hours=1", "retention.ms", "3600000"},
+		{"no limit wins", "log.retention.bytes=5", "log.retention.bytes=-1", "retention.bytes", "-1"},
+		{"tombstones", "", "log.cleaner.delete.retention.ms=999999999", "delete.retention.ms", "999999999"},
+		{"undo", "firn.tier.undo.ms=0", "firn.tier.undo.ms=7", UndoMs, "7"},
+		{"an unset policy counts", "", "log.cleanup.policy=compact", "cleanup.policy", ""},
+		{"the shared policy stays", "", "log.cleanup.policy=compact,delete", "cleanup.policy", "delete"},
+		{"local retention may differ", "", "log.local.retention.ms=1", "local.retention.ms", "-2"},
 	} {
-		cluster := Cluster{OlderBrokers: test.older, Nodes: []Node{
+		cluster := Cluster{Nodes: []Node{
 			{ID: 1, Static: Publish(fileOf(test.own), true)}, {ID: 2, Static: Publish(fileOf(test.other), true)},
 			{ID: 3, Static: Publish(fileOf("log.retention.ms=999999999999"), false)}, // a controller removes nothing
 		}}
 		layers := cluster.Apply(BrokerLayers{Static: fileOf(test.own)}, true)
 		if got := topicValue(test.setting, nil, layers.Lookup); got != test.want {
 			t.Errorf("%s: %s is %q, want %q", test.name, test.setting, got, test.want)
+		}
+	}
+}
+
+func TestDefaultsRemoveNoMoreUntilAllNodesHavePublishedTheirSettings(t *testing.T) {
+	for other, want := range map[string]string{"log.retention.ms=-1": "-1", "log.retention.ms=1": "604800000"} {
+		cluster := Cluster{Nodes: []Node{
+			{ID: 1, Static: Publish(fileOf(""), true)}, {ID: 2, Static: Publish(fileOf(other), true)}, {ID: 3},
+		}}
+		layers := cluster.Apply(BrokerLayers{Static: fileOf("")}, true)
+		if got := topicValue("retention.ms", nil, layers.Lookup); got != want {
+			t.Errorf("beside %s, retention.ms is %q, want %q", other, got, want)
 		}
 	}
 }

@@ -18,11 +18,10 @@ const (
 	ClusterMinimum  = 2 // applies only to partitions with at least ClusterReplicas
 )
 
-// Replicated returns layers with the defaults of a cluster, for the settings that no node sets. The minimum waits until
-// no node runs an older release, whose controller would lower it again.
+// Replicated returns layers with the defaults of a cluster, for the settings that no node sets.
 func (c Cluster) Replicated(layers BrokerLayers) BrokerLayers {
 	for name, value := range map[string]int{DefaultReplicationFactor: ClusterReplicas, MinInsyncReplicas: ClusterMinimum} {
-		if _, own := layers.Lookup(name); !own && len(c.Set(name)) == 0 && (name != MinInsyncReplicas || c.upgraded()) {
+		if _, own := layers.Lookup(name); !own && len(c.Set(name)) == 0 {
 			layers = layers.withDefault(name, value)
 		}
 	}

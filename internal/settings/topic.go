@@ -52,7 +52,7 @@ type TopicConfig struct {
 	// RemotePack compresses the chunks of uploaded segments. UndoMs is how long deleted records can be restored; see also
 	// UndoOf.
 	RemotePack  bool
-	PackColumns bool // chunks are stored in columns, once the feature level allows that
+	PackColumns bool // chunks are stored in columns
 	UndoMs      int64
 	// RemoteRollMs, if positive, lowers the broker's firn.tier.roll.ms for this topic.
 	RemoteRollMs int64

@@ -134,7 +134,7 @@ func topicOwnRows() []row {
 				"least 1000; -1 uses the broker's value."},
 		{RemotePack, String, "true", ClusterWide, oneOfAnyCase("true", "false", PackZstd, PackColumns), Acts,
 			"How uploads compress segments: `zstd`; `columns`, which is smaller and slower; or `false`. `true` chooses " +
-				"columns from feature level 12 if the topic keeps records for 90 days or more, and otherwise zstd."},
+				"columns if the topic keeps records for 90 days or more, and otherwise zstd."},
 		{Index, List, "", ClusterWide, indexTerms, Acts,
 			"What remote segments are indexed by, so that a search for an exact value skips most of them: `key`, " +
 				"`header:NAME` and `value:FIELD`. Adding an entry downloads the existing segments once."},

@@ -59,9 +59,6 @@ func TestErasuresByTermsKeepTheirEncodingAndNeedTheirLevel(t *testing.T) {
 		if diff := cmp.Diff(cmd, decoded); err != nil || diff != "" {
 			t.Error(err, diff)
 		}
-		if CheckLevel(cmd, Level11) == nil || CheckLevel(cmd, Level12) != nil {
-			t.Errorf("%T has the wrong level", cmd)
-		}
 		got += fmt.Sprintf("%x\n", data)
 	}
 	golden.Check(t, "testdata/erasure-terms.golden", got)

@@ -3,7 +3,6 @@ package command
 import (
 	"encoding/binary"
 	"fmt"
-	"slices"
 
 	"github.com/firnlog/firn/internal/kafka"
 )
@@ -56,19 +55,6 @@ func (c *Cursor) Undo() (undo Undo) {
 	}
 	undo.CleanAfterMs = c.Int64()
 	return undo
-}
-
-// withoutTableRecords returns a copy of c that keeps no hidden records for managed tables.
-func (c RestoreTopics) withoutTableRecords() RestoreTopics {
-	c.Topics = slices.Clone(c.Topics)
-	for i := range c.Topics {
-		partitions := slices.Clone(c.Topics[i].Partitions)
-		for j := range partitions {
-			partitions[j].Undo.ForTable, partitions[j].Undo.TableFrom = false, 0
-		}
-		c.Topics[i].Partitions = partitions
-	}
-	return c
 }
 
 // HideRecords advances the client-visible log start offset to To. The records below it are kept for WaitMs. From is the

@@ -42,7 +42,7 @@ func TestCommandsAboutHiddenRecordsKeepTheirEncoding(t *testing.T) {
 	}
 }
 
-func TestRecordsAreKeptForTablesOnlyFromLevel12(t *testing.T) {
+func TestRecordsKeptForTablesKeepTheirFormat(t *testing.T) {
 	hide, restore := hiddenSamples()[0].(HideRecords), sampleRestoreWithUndo()
 	undo := &restore.Topics[0].Partitions[0].Undo
 	hide.ForTable, undo.ForTable, undo.TableFrom = true, true, 3
@@ -53,11 +53,5 @@ func TestRecordsAreKeptForTablesOnlyFromLevel12(t *testing.T) {
 		if diff := cmp.Diff(commands[i], got); err != nil || diff != "" {
 			t.Errorf("%s reads back differently (-want +got): %v\n%s", commands[i].Type(), err, diff)
 		}
-	}
-	if CheckLevel(hide, Level11) == nil || CheckLevel(hide, Level12) != nil {
-		t.Error("hiding records for a table does not need level 12")
-	}
-	if diff := cmp.Diff(Command(sampleRestoreWithUndo()), AtLevel(restore, Level11)); diff != "" || !undo.ForTable {
-		t.Errorf("a restore at level 11 differs (-want +got):\n%s", diff)
 	}
 }

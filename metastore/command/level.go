@@ -10,13 +10,6 @@ import (
 // Feature is the name of the feature whose level selects the formats that a cluster writes.
 const Feature = feature.Name
 
-// The levels of Feature by number, for tests and for code that handles a level as a whole. To check for a single
-// capability, use its named constant in package feature.
-const (
-	Level11 = 11
-	Level12 = 12
-)
-
 // RaiseCommand returns the command line that raises a cluster to a feature level. Errors and health findings quote it.
 func RaiseCommand(level int16) string {
 	return fmt.Sprintf("firn cluster feature-level -b HOST:PORT --raise %d", level)
@@ -32,39 +25,15 @@ func NeedLevel(what string, needed, level int16) error {
 		what, needed, level, RaiseCommand(needed), kafka.UnsupportedVersion)
 }
 
-// CheckLevel returns an error if cmd requires a higher feature level than level, because a node of release 0.7 would
-// stop when it reads it.
+// CheckLevel returns an error if cmd requires a higher feature level than level, because a node of the previous release
+// would stop when it reads it.
 func CheckLevel(cmd Command, level int16) error {
-	var needed int16
-	switch c := cmd.(type) {
-	case RaiseCeiling:
-		needed = feature.ElectionCeilings
-	case SaveOutcome:
-		needed = feature.SavedOutcomes
-	case StartErasure:
-		if len(c.Erasure.Terms) > 0 {
-			needed = feature.ErasureTerms
-		}
-	case ConfirmTable:
-		if len(c.Unreached) > 0 {
-			needed = feature.ErasureTerms
-		}
-	case HideRecords:
-		if c.ForTable {
-			needed = feature.HiddenForTables
-		}
-	}
-	if level >= needed {
+	needed, found := newerTypes()[cmd.Type()]
+	if !found {
 		return nil
 	}
 	return NeedLevel("the command "+cmd.Type().String(), needed, level)
 }
 
-// AtLevel returns cmd with the optional fields cleared that the given feature level cannot store. It does not replace
-// CheckLevel.
-func AtLevel(cmd Command, level int16) Command {
-	if restore, ok := cmd.(RestoreTopics); ok && level < feature.HiddenForTables {
-		return restore.withoutTableRecords()
-	}
-	return cmd
-}
+// newerTypes returns the types of commands that feature.Lowest lacks, with their feature levels.
+func newerTypes() map[Type]int16 { return nil }

@@ -1,10 +1,8 @@
 package command
 
 import (
-	"errors"
 	"testing"
 
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/image"
 )
@@ -15,12 +13,8 @@ func sampleOutcome() SaveOutcome {
 	}
 }
 
-func TestSaveOutcomeKeepsItsEncodingAndNeedsLevel12(t *testing.T) {
+func TestSaveOutcomeKeepsItsEncoding(t *testing.T) {
 	cmd := sampleOutcome()
-	err := CheckLevel(cmd, feature.SavedOutcomes-1)
-	if !errors.Is(err, kafka.UnsupportedVersion) || CheckLevel(cmd, feature.SavedOutcomes) != nil {
-		t.Errorf("at level 11: %v", err)
-	}
 	stored := checkGolden(t, "outcome.golden", []string{cmd.Type().String()}, [][]byte{Encode(cmd)})
 	if got, err := Decode(stored[0]); err != nil || got != cmd {
 		t.Errorf("it reads back as %+v, %v", got, err)

@@ -1,10 +1,6 @@
 package image
 
-import (
-	"slices"
-
-	"github.com/firnlog/firn/internal/feature"
-)
+import "github.com/firnlog/firn/internal/feature"
 
 // Alone reports whether the metadata belongs to a standalone node. Such a node has no broker sessions and no elections:
 // its registration determines which partitions it leads. Alone affects only behaviour; stored formats depend on the
@@ -20,13 +16,4 @@ func (i *Image) Alone() bool {
 		return false
 	}
 	return len(i.Brokers) == 0 || len(i.Brokers[0].Features) == 0
-}
-
-// AllBrokersSupport reports whether every registered broker runs a release that supports a feature level, whether or
-// not the cluster has raised it. A standalone node registers no levels, and is the one that asks.
-func (i *Image) AllBrokersSupport(level int16) bool {
-	supports := func(f FeatureRange) bool { return f.Name == feature.Name && f.Max >= level }
-	return i.Alone() || !slices.ContainsFunc(i.Brokers, func(b *Broker) bool {
-		return !slices.ContainsFunc(b.Features, supports)
-	})
 }

@@ -6,7 +6,8 @@ import (
 )
 
 // InOneFailureDomain reports whether brokers may lose power together: they are one broker, or no two of them name
-// different racks. Below feature level 12, a broker without a rack counts as a rack of its own.
+// different racks. Old Raft entries replay under the rule of their level: below feature.Journal, a broker without a
+// rack counts as a rack of its own.
 func (i *Image) InOneFailureDomain(ids []kafka.BrokerID) bool {
 	var rack *string
 	several, apart := false, false

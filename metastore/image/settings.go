@@ -7,7 +7,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/settings"
 )
@@ -104,10 +103,7 @@ func (i *Image) SameSettings(other *Image) bool {
 
 // Settings returns the cluster-wide settings of all brokers and voters.
 func (i *Image) Settings() settings.Cluster {
-	cluster := settings.Cluster{
-		DynamicDefault: i.BrokerConfig(""), Defaults: i.BrokerConfig(DefaultsName),
-		OlderBrokers: !i.AllBrokersSupport(feature.SafeDefaults),
-	}
+	cluster := settings.Cluster{DynamicDefault: i.BrokerConfig(""), Defaults: i.BrokerConfig(DefaultsName)}
 	add := func(id kafka.BrokerID) {
 		node := settings.Node{ID: int32(id), Dynamic: i.BrokerConfig(strconv.Itoa(int(id)))}
 		if i.PublishesSettings(id) {

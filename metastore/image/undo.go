@@ -21,7 +21,7 @@ type Undo struct {
 	// wait, and NotCompacted an indefinite one.
 	CleanAfterMs int64
 	// ForTable is true if retention has hidden the records from TableFrom on before the topic's managed table had them.
-	// They stay beyond their due time until it does. Both fields are zero otherwise, and below feature level 12.
+	// They stay beyond their due time until it does. Both fields are zero otherwise.
 	ForTable  bool
 	TableFrom int64
 }

@@ -9,7 +9,6 @@ import (
 	"sync/atomic"
 
 	"github.com/firnlog/firn/broker/storage"
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/heavy"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/memory"
@@ -83,7 +82,7 @@ func (b *Base) openLogs(ctx context.Context, parts *lifecycle.Parts) error {
 		Deletion:           m.deletionOf,
 		TrustWindow:        m.TrustWindow,
 		Recalls:            true,
-		Journal:            func() bool { return m.Meta.Image().Supports(feature.Journal) },
+		Journal:            true,
 		Logger:             logger, Registerer: m.Registerer,
 	})
 	if err != nil {

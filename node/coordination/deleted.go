@@ -27,7 +27,7 @@ const (
 // lastUploadGrace ago, its final upload is unfinished, and the metadata does not take its outcome.
 func awaitsLastUpload(img *image.Image, marker *txn.Marker) bool {
 	for deleted := range img.DeletedTopics() {
-		if !awaitsUpload(deleted, marker.Partition) || savesOutcome(img, deleted, marker.Producer.ID) {
+		if !awaitsUpload(deleted, marker.Partition) || deleted.WantsOutcome(marker.Producer.ID) {
 			continue
 		}
 		_, saved := deleted.Outcome(marker.Producer.ID)
@@ -118,7 +118,7 @@ func outcomeOf(img *image.Image, deleted *image.DeletedTopic, partition int32, p
 		return image.Outcome{}, false
 	}
 	// A commit that may belong to a successor is decided by the outcome that its coordinator is about to save.
-	return image.Outcome{}, !findings.Committed(producer, tp, true) || !savesOutcome(img, deleted, producer.ID)
+	return image.Outcome{}, !findings.Committed(producer, tp, true) || !deleted.WantsOutcome(producer.ID)
 }
 
 // hasSuccessor reports whether the name of a deleted topic was reused, by an existing topic or by one that was deleted

@@ -6,7 +6,6 @@ import (
 
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/broker/txn"
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
@@ -24,7 +23,7 @@ func (m markers) saveOutcomes(ctx context.Context, list []txn.Marker, errs []err
 		results := map[int64]error{}
 		for i := range list {
 			marker := &list[i]
-			if !awaitsUpload(deleted, marker.Partition) || !savesOutcome(img, deleted, marker.Producer.ID) ||
+			if !awaitsUpload(deleted, marker.Partition) || !deleted.WantsOutcome(marker.Producer.ID) ||
 				kafka.CodeOf(errs[i]) == kafka.TransactionCoordinatorFenced {
 				continue
 			}
@@ -51,11 +50,6 @@ func (m markers) saveOutcome(ctx context.Context, deleted *image.DeletedTopic, m
 		},
 	})
 	return err
-}
-
-// savesOutcome reports whether coordinators save a producer's next outcome for a deleted topic.
-func savesOutcome(img *image.Image, deleted *image.DeletedTopic, producerID int64) bool {
-	return img.Supports(feature.SavedOutcomes) && deleted.WantsOutcome(producerID)
 }
 
 // awaitsUpload reports whether tp names a partition of a deleted topic whose last upload is pending.

@@ -337,7 +337,7 @@ func (c *recovery) take(known int16) error {
 	}
 	c.report.Warnings, c.report.Damaged = append(c.report.Warnings, c.found.Warnings...), c.found.Damaged
 	if stored := c.left.StoredLevel; stored < feature.Lowest {
-		c.report.warn("The recovery raises the feature level from %d to %d, which cannot be undone. Releases before 0.7 "+
+		c.report.warn("The recovery raises the feature level from %d to %d, which cannot be undone. Releases before 0.8 "+
 			"cannot run the recovered cluster: start all its nodes with this release.", stored, max(c.level, feature.Lowest))
 	}
 	if c.found.Newer {

@@ -17,22 +17,22 @@ func obstacle(img *image.Image, nodes metastore.Releases, session time.Duration)
 	var cause string
 	switch leads := nodes.Term != 0; {
 	case len(nodes.Older) > 0:
-		cause = subject(nodes.Older, "runs", "run") + " a release before 0.7: stop all nodes and start them with this " +
+		cause = subject(nodes.Older, "runs", "run") + " a release before 0.8: stop all nodes and start them with this " +
 			"release, or start this node with its previous release again"
 	case leads && (nodes.Single || nodes.LedFor >= session):
 		return ""
 	case leads:
-		cause = fmt.Sprintf("this node raises it after %v without contact from a release before 0.7", session)
+		cause = fmt.Sprintf("this node raises it after %v without contact from a release before 0.8", session)
 	case len(nodes.Stale) > 0:
 		cause = fmt.Sprintf("node %d leads the metadata quorum with an earlier release, and %s registered with a release "+
-			"before 0.7: stop all nodes and start them with this release, or first run 0.7 on all nodes, including this one",
+			"before 0.8: stop all nodes and start them with this release, or first run 0.8 on all nodes, including this one",
 			nodes.Leader, subject(nodes.Stale, "is", "are"))
 	case nodes.OlderLeader:
 		cause = fmt.Sprintf("node %d leads the metadata quorum with an earlier release: stop all nodes and start them with "+
-			"this release; or, if it runs 0.7, %srun `%s`",
+			"this release; or, if it runs 0.8, %srun `%s`",
 			nodes.Leader, pausedAdvice(img), command.RaiseCommand(feature.Lowest))
 	default:
-		cause = "the leader of the metadata quorum raises it once no release before 0.7 runs; see the leader's log"
+		cause = "the leader of the metadata quorum raises it once no release before 0.8 runs; see the leader's log"
 	}
 	return fmt.Sprintf("the cluster is at feature level %d, and this release needs level %d: %s",
 		img.FeatureLevel(feature.Name), feature.Lowest, cause)
@@ -46,7 +46,7 @@ func subject(nodes []kafka.BrokerID, singular, plural string) string {
 	return "nodes " + strings.ReplaceAll(strings.Trim(fmt.Sprint(nodes), "[]"), " ", ", ") + " " + plural
 }
 
-// pausedAdvice returns the manual form of the migrations, which a leader of release 0.7 does not run.
+// pausedAdvice returns the manual form of the migrations, which a leader of release 0.8 does not run.
 func pausedAdvice(img *image.Image) string {
 	var topics []string
 	for _, cmd := range migrations(img) {

@@ -85,7 +85,7 @@ func attempt(
 	inTerm := command.InTerm(ctx, nodes.Term) // a later leader must listen for older nodes again
 	err := Apply(img, logger, func(cmd command.Command) error { return store.Prepare(inTerm, cmd) })
 	if err == nil {
-		logger.Info("raised the feature level; releases before 0.7 can no longer run this cluster",
+		logger.Info("raised the feature level; releases before 0.8 can no longer run this cluster",
 			"from", img.FeatureLevel(feature.Name), "to", feature.Lowest)
 	}
 	return "", err

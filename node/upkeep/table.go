@@ -4,7 +4,6 @@ import (
 	"context"
 	"math"
 
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/retention"
@@ -34,7 +33,7 @@ func (r *retainedLog) waitForTable(state *retention.PartitionState) {
 	state.Waits, state.WaitsAt = true, r.needed
 	if spec, found := img.PartitionByID(id); found && spec.Tier != nil {
 		kept += state.BytesIn(max(r.needed, spec.Tier.TableStart()), spec.Tier.Undo.DueEnd(r.all.ElapsedMs()))
-		if r.partition.Config().RemoteStorageEnable && img.Supports(feature.HiddenForTables) {
+		if r.partition.Config().RemoteStorageEnable {
 			state.WaitsAt = max(r.needed, state.RemoteEnd)
 		}
 	}

@@ -4,12 +4,11 @@ package checkpoint
 type draft struct {
 	puts    *shardPuts
 	refs    map[shardID]shardRef
-	changed bool  // whether refs differs from the last checkpoint
-	level   int16 // the feature level at which the checkpoint is written
+	changed bool // whether refs differs from the last checkpoint
 }
 
-func newDraft(last *Root, level int16) *draft {
-	return &draft{refs: last.refs(), level: level}
+func newDraft(last *Root) *draft {
+	return &draft{refs: last.refs()}
 }
 
 func (r *Root) refs() map[shardID]shardRef {
@@ -46,7 +45,7 @@ func (w *Writer) putShard(d *draft, s *shard) error {
 		d.drop(s.shardID)
 		return nil
 	}
-	version := versionAt(d.level)
+	version := versionOfLevel12
 	if s.kind == shardOfAccess {
 		version = formatVersion
 	}

@@ -11,7 +11,6 @@ import (
 	"slices"
 
 	"github.com/firnlog/firn/internal/buildinfo"
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/tiering/objectstore"
@@ -46,9 +45,8 @@ import (
 //	  kind 10, watermarks: list of (topic id, partition, leader epoch, offset, margin, reported at, gap start)
 //	  kind 11, inheritance: list of predecessors, list of final deletions (topic id, name, partitions, origins)
 //
-// Version 8 is written at feature level 11, and version 9 at level 12. Shards of kind 5 always have version 4, and
-// those of kind 10 version 6. Every version from 1 on is read, and a root may reference unchanged shards of earlier
-// versions.
+// Version 9 is written. Shards of kind 5 always have version 4, and those of kind 10 version 6. Every version from 1 on
+// is read, and a root may reference unchanged shards of earlier versions.
 //
 // Topics and partitions are spread over the topic shards by the hash of their ids, so that a large topic does not make
 // one shard large. The number of topic shards depends on the partition count (spread.go).
@@ -97,7 +95,6 @@ const (
 	versionOfLevel3  = 5
 	versionOfLevel9  = 6
 	versionOfLevel10 = 7
-	versionOfLevel11 = 8
 	versionOfLevel12 = 9
 	digestSize       = 16
 )
@@ -133,14 +130,6 @@ func hash(parts ...[]byte) uint32 {
 		_, _ = h.Write(part) // never fails
 	}
 	return h.Sum32()
-}
-
-// versionAt returns the format version that is written at a feature level.
-func versionAt(level int16) int {
-	if level >= feature.HiddenForTables {
-		return versionOfLevel12
-	}
-	return versionOfLevel11
 }
 
 // seal appends the object trailer to contents.

@@ -15,6 +15,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/rpc"
 	"github.com/firnlog/firn/metastore/command"
@@ -69,7 +70,7 @@ func newFakeMetadata() *fakeMetadata {
 	journals := &image.Topic{ID: id(0x11), Name: kafka.GroupMetadataTopic, Partitions: []*image.Partition{{Leader: 1}}}
 	return &fakeMetadata{
 		image: image.Empty().With(func(next *image.Image) { next.Controller, next.ClusterID = 1, ours }).WithTopic(journals).
-			WithFeatureLevel(command.Feature, command.Level11),
+			WithFeatureLevel(command.Feature, feature.Lowest),
 		items: map[kafka.TopicIDPartition][]command.Item{},
 		term:  1,
 	}

@@ -169,7 +169,7 @@ func (w *Writer) writeJournals(ctx context.Context) ([]report, error) {
 		return nil, err
 	}
 	var reports []report
-	journals, version := journalsOf(w.options.Metadata.Image()), versionAt(w.level())
+	journals, version := journalsOf(w.options.Metadata.Image()), versionOfLevel12
 	err = w.withPuts(ctx, func(puts *shardPuts) error {
 		return w.journals(func(journal Journal) (err error) {
 			s := shardOfJournal(journal, journals)

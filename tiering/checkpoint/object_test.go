@@ -8,7 +8,7 @@ import (
 
 // TestAnObjectTellsByItselfWhatItHolds: for whoever looks into a bucket and has one object of a checkpoint.
 func TestAnObjectTellsByItselfWhatItHolds(t *testing.T) {
-	object, err := ParseObject(seal(segment.KindCheckpoint, versionOfLevel11, sampleRoot(11).append(nil)))
+	object, err := ParseObject(seal(segment.KindCheckpoint, versionOfLevel12, sampleRoot(11).append(nil)))
 	must(t, err)
 	shards := object.Root.Shards()
 	if object.Shard != nil || object.Root.Index != 77 || len(shards) != 1 || shards[0].Contents != "topics" ||
@@ -36,12 +36,12 @@ func TestAnObjectTellsByItselfWhatItHolds(t *testing.T) {
 }
 
 func TestNoOtherObjectIsTakenForOneOfACheckpoint(t *testing.T) {
-	shard := seal(segment.KindShard, versionOfLevel11, sampleShards()[0].append(nil, ours))
+	shard := seal(segment.KindShard, versionOfLevel12, sampleShards()[0].append(nil, ours))
 	for name, data := range map[string][]byte{
 		"nothing":          nil,
-		"a leaf":           seal(segment.KindLeaf, versionOfLevel11, []byte("items")),
+		"a leaf":           seal(segment.KindLeaf, versionOfLevel12, []byte("items")),
 		"a torn shard":     shard[1:],
-		"an unknown shard": seal(segment.KindShard, versionOfLevel11, append([]byte{9, 0}, make([]byte, 16)...)),
+		"an unknown shard": seal(segment.KindShard, versionOfLevel12, append([]byte{9, 0}, make([]byte, 16)...)),
 	} {
 		if object, err := ParseObject(data); err == nil {
 			t.Errorf("%s is read as %+v", name, object)

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
@@ -49,7 +50,7 @@ func TestAVersion2CheckpointIsContinuedAndThenDeleted(t *testing.T) {
 		w.meta.loading = true
 		w.begin()
 		read := w.read()
-		if read.Root.FeatureLevel != command.Level11 || len(read.Topics) != 1 || read.Topics[0].Name != "events" {
+		if read.Root.FeatureLevel != feature.Lowest || len(read.Topics) != 1 || read.Topics[0].Name != "events" {
 			t.Errorf("the first checkpoint is %+v with %+v", read.Root, read.Topics)
 		}
 		w.expectCommitted("g=1") // until the coordinator has loaded its partition

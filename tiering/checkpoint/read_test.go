@@ -253,7 +253,7 @@ func FuzzParse(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, contents []byte, version uint8) {
 		if root, err := parseRoot(seal(segment.KindCheckpoint, int(version), contents[:len(contents):len(contents)])); err == nil {
-			if again, err := parseRoot(seal(segment.KindCheckpoint, versionAt(root.FeatureLevel), root.append(nil))); err != nil {
+			if again, err := parseRoot(seal(segment.KindCheckpoint, versionOfLevel12, root.append(nil))); err != nil {
 				t.Errorf("%+v cannot be read back: %v", again, err)
 			}
 		}

@@ -294,7 +294,7 @@ func (w *Writer) writeShards(ctx context.Context, img *image.Image, dirty map[sh
 	next *Root, changed bool, err error,
 ) {
 	last := w.newest()
-	d := newDraft(last, w.level())
+	d := newDraft(last)
 	if w.lost {
 		if err := w.dropMissing(ctx, d); err != nil {
 			return nil, false, err
@@ -310,7 +310,8 @@ func (w *Writer) writeShards(ctx context.Context, img *image.Image, dirty map[sh
 	return &Root{
 		ClusterID: w.options.ClusterID, Index: max(img.Index, last.Index), WrittenAt: w.options.Now().UnixMilli(),
 		NextProducerID: w.options.Metadata.Image().NextProducerID, BrokerConfigs: img.BrokerConfig(""),
-		ID: nextID(last.ID, w.term, w.options.NewID()), SingleBrokerConfigs: singleBrokers(img), FeatureLevel: d.level,
+		ID: nextID(last.ID, w.term, w.options.NewID()), SingleBrokerConfigs: singleBrokers(img),
+		FeatureLevel:  w.options.Metadata.Image().FeatureLevel(command.Feature),
 		StaticConfigs: w.staticConfigs(img), Addresses: w.addresses(img), shards: d.list(),
 	}, d.changed, nil
 }
@@ -353,9 +354,6 @@ func (w *Writer) writeTopics(d *draft, img *image.Image, dirty map[shardID]struc
 	}
 	return nil
 }
-
-// level returns the cluster's feature level.
-func (w *Writer) level() int16 { return w.options.Metadata.Image().FeatureLevel(command.Feature) }
 
 func putObject(ctx context.Context, bucket objectstore.Bucket, key string, object []byte) error {
 	return bucket.Put(ctx, key, bytes.NewReader(object), int64(len(object)),
@@ -408,7 +406,7 @@ func (w *Writer) writeRoot(ctx context.Context, root *Root) error {
 	if err != nil {
 		return err
 	}
-	object := seal(segment.KindCheckpoint, versionAt(root.FeatureLevel), root.append(nil))
+	object := seal(segment.KindCheckpoint, versionOfLevel12, root.append(nil))
 	if err := putObject(ctx, w.options.Bucket, root.Key(), object); err != nil {
 		return fmt.Errorf("write a checkpoint: %w", err)
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
@@ -105,14 +106,14 @@ func TestACheckpointSaysHowManyReplicasTopicsOughtToHave(t *testing.T) {
 		}
 		create(0x20, "alone", 0, 1)
 		w.begin()
-		expect(command.Level11, map[string]int16{"alone": 1})
+		expect(feature.Lowest, map[string]int16{"alone": 1})
 		create(0x21, "three", 0, 1, 2, 3)
 		create(0x22, "few", 3, 2)
-		expect(command.Level11, map[string]int16{"alone": 1, "three": 3, "few": 3})
+		expect(feature.Lowest, map[string]int16{"alone": 1, "three": 3, "few": 3})
 		w.change(func(img *image.Image) (*image.Image, image.Delta) {
-			return img.WithFeatureLevel(command.Feature, command.Level12), image.Delta{FeaturesChanged: true}
+			return img.WithFeatureLevel(command.Feature, feature.Newest), image.Delta{FeaturesChanged: true}
 		})
-		expect(command.Level12, map[string]int16{"alone": 1, "three": 3, "few": 3})
+		expect(feature.Newest, map[string]int16{"alone": 1, "three": 3, "few": 3})
 	})
 }
 

@@ -15,7 +15,6 @@ import (
 
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/internal/breakage"
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/retry"
 	"github.com/firnlog/firn/internal/settings"
@@ -271,7 +270,7 @@ func (c *Cluster) raiseCeilings(ctx context.Context, img *image.Image, partition
 	partitions = slices.DeleteFunc(slices.Clone(partitions), func(l *leaderless) bool {
 		return l.err != nil || l.complete
 	})
-	if len(partitions) == 0 || !img.Supports(feature.ElectionCeilings) {
+	if len(partitions) == 0 {
 		return nil
 	}
 	ctx, cancel := watchdog.WithTimeout(ctx, readTimeout)

@@ -7,14 +7,12 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/human"
 	"github.com/firnlog/firn/internal/retry"
 	"github.com/firnlog/firn/internal/schema"
 	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/internal/tableoption"
 	"github.com/firnlog/firn/internal/term"
-	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/erase/keylist"
 	"github.com/firnlog/firn/tiering/objectstore"
@@ -52,10 +50,6 @@ func (r *Eraser) begin(ctx context.Context, request Request) (_ *Examined, err e
 		return nil, err
 	}
 	if x.List.Terms() != nil {
-		level := x.img.FeatureLevel(command.Feature)
-		if err := command.NeedLevel("an erasure by field or header", feature.ErasureTerms, level); err != nil {
-			return nil, err
-		}
 		x.List = x.List.WithSchemas(ctx, r.options.Schemas(x.topic), x.Topic, x.Undecodable == EraseUndecodable)
 	}
 	x.read = x.List.Terms() != nil || r.needsRevivalCheck(x.img, x.topic.ID, x.List)

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/firnlog/firn/broker/record"
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/retry"
 	"github.com/firnlog/firn/internal/settings"
@@ -44,14 +43,10 @@ func (r Request) needsFingerprints(topic *image.Topic) bool {
 func (r *Eraser) identify(ctx context.Context, img *image.Image, topic *image.Topic, request Request) (
 	*keylist.List, error,
 ) {
-	supported := img.Supports(feature.ErasureFingerprints)
-	switch reuses := reusesOffsets(img, topic.ID); {
-	case !request.needsFingerprints(topic) || !supported && !reuses:
+	if !request.needsFingerprints(topic) {
 		return request.List, nil
-	case !supported:
-		return nil, fmt.Errorf("%w, which an erasure by offset keeps only from feature level %d: raise the level, erase "+
-			"by key, or %s", ErrAmbiguousRows, feature.ErasureFingerprints, allRowsAdvice)
-	case !reuses:
+	}
+	if !reusesOffsets(img, topic.ID) {
 		// The export may yet notice a loss. That is rare, so a slow or damaged object must not prevent the erasure.
 		ctx, cancel := context.WithTimeout(ctx, precautionTimeout)
 		defer cancel()

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/firnlog/firn/broker/storage"
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/heavy"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/limit"
@@ -182,8 +181,7 @@ func (x *Indexer) assign() {
 // termsOf returns the terms by which this cluster indexes a topic. A read replica and a topic whose uploads are
 // disabled only use the indexes that exist.
 func (x *Indexer) termsOf(img *image.Image, topic *image.Topic) []string {
-	if topic.Configs[settings.Index] == "" || topic.Attached() ||
-		settings.IndexesFields(topic.Configs) && !img.Supports(feature.FieldIndexes) {
+	if topic.Configs[settings.Index] == "" || topic.Attached() {
 		return nil
 	}
 	cfg, err := settings.ResolveTopic(topic.Configs, x.options.Layers(img).Lookup)

@@ -9,7 +9,6 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/heavy"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/limit"
@@ -63,11 +62,7 @@ func (p *Packer) InColumns(id kafka.TopicID) bool {
 	img := p.options.Image()
 	topic, found := img.TopicInfoByID(id)
 	cfg, err := settings.ResolveTopic(topic.Configs, p.options.Layers(img).Lookup)
-	return found && err == nil && inColumns(img, &cfg)
-}
-
-func inColumns(img *image.Image, cfg *settings.TopicConfig) bool {
-	return cfg.PackColumns && img.Supports(feature.Columns)
+	return found && err == nil && cfg.PackColumns
 }
 
 // New returns a Packer.
@@ -157,7 +152,7 @@ func (p *Packer) apply(ctx context.Context, prepared *Prepared, hints Hints) {
 		p.skipped.WithLabelValues(reasonBehind).Inc()
 		prepared.Skipped = true
 	default:
-		p.pack(ctx, prepared, hints, inColumns(img, &cfg))
+		p.pack(ctx, prepared, hints, cfg.PackColumns)
 	}
 }
 

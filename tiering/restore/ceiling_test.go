@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/internal/sharestate"
@@ -29,7 +30,7 @@ func planOf(partitions ...Partition) *Plan {
 	for i := range partitions {
 		partitions[i].Tiered = true
 	}
-	return &Plan{Cluster: lostCluster, Checkpoint: checkpoint.Root{FeatureLevel: command.Level11}, Topics: []Topic{{
+	return &Plan{Cluster: lostCluster, Checkpoint: checkpoint.Root{FeatureLevel: feature.Lowest}, Topics: []Topic{{
 		ID: eventsID, Name: "events", Tiered: true, Configs: map[string]string{"remote.storage.enable": "true"},
 		Origins: []kafka.UUID{lostCluster}, Partitions: partitions,
 	}}}

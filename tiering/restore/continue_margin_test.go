@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/tiering/checkpoint"
 	"github.com/firnlog/firn/tiering/objectstore"
@@ -16,8 +17,8 @@ func TestARecoveryTakesTheLargestMarginWhereARestoreDoes(t *testing.T) {
 		corrupt bool
 		want    int64
 	}{
-		"an intact bucket":               {command.Level11, false, 10 + checkpoint.MinMargin},
-		"an unreadable upload":           {command.Level11, true, checkpoint.MaxMargin},
+		"an intact bucket":               {feature.Lowest, false, 10 + checkpoint.MinMargin},
+		"an unreadable upload":           {feature.Lowest, true, checkpoint.MaxMargin},
 		"a checkpoint of an older level": {8, false, 10 + checkpoint.MaxMargin},
 	} {
 		c := newCluster(t)

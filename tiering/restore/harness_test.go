@@ -14,6 +14,7 @@ import (
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/internal/epochs"
+	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
@@ -56,7 +57,7 @@ func newCluster(t testing.TB) *cluster {
 		t: t, bucket: objectstore.NewMemory(), items: map[kafka.TopicIDPartition][]command.Item{},
 		image: image.Empty().With(func(next *image.Image) {
 			next.ClusterID, next.Controller, next.Index, next.NextProducerID = old, 1, 50, 3000
-		}).WithTopic(journal).WithFeatureLevel(command.Feature, command.Level11),
+		}).WithTopic(journal).WithFeatureLevel(command.Feature, feature.Lowest),
 	}
 }
 

@@ -28,7 +28,7 @@ type Scratch interface {
 type PackOptions struct {
 	// Misses is the number of incompressible chunks assumed to precede the object; see MaxMisses.
 	Misses int
-	// Columns, if set, is asked for each chunk whether it may be stored in columns, which needs feature.Columns.
+	// Columns, if set, is asked for each chunk whether it may be stored in columns.
 	Columns func() bool
 	// OnFault is told why the columns of a chunk failed their check, after which it is stored with zstd. It must be set
 	// if Columns is.
