@@ -1,4 +1,4 @@
-# Start with `go run ./cmd/firn demo` and `go test ./...`. This file has the everyday targets, and includes the others.
+# Start with the two commands of the README. This file has the everyday targets, and includes the others.
 # `make help` lists them all.
 # Everything that is downloaded is pinned: go.mod, integration/tools, integration/clients.
 
@@ -13,7 +13,12 @@ CACHE := $(or $(FIRN_TOOLS),$(CURDIR)/.cache)
 # The console's sources and tests import from this path.
 CONSOLE := $(CURDIR)/.cache/console
 
+# Every target builds with the flags of the README's commands, so that each warms Go's cache for the others, also in
+# another directory. Only the race detector and the runtime overlay need builds of their own.
 GO ?= go
+export CGO_ENABLED := 0
+export GOFLAGS := $(filter-out -trimpath,$(shell $(GO) env GOFLAGS)) -trimpath
+
 # Not 3.15, for which lz4 and PyIceberg have no builds yet.
 PYTHON ?= python$(shell cat .python-version)
 MVN ?= mvn
@@ -50,8 +55,8 @@ FAKE_TIME := $(addsuffix /,$(addprefix ./integration/,backup link scale readrepl
 	./table/export ./table/maintain ./tiering)
 LARGEST := $(patsubst %,./integration/%/,process clients upgrade) ./cmd/firn/ ./integration/tables/
 REAL_TIME = $(LARGEST) $(filter-out $(LARGEST) $(FAKE_TIME),$(TAGGED))
-# $(call tagged-tests,PACKAGES) runs the tests that `make test` leaves out.
-tagged-tests = CGO_ENABLED=0 $(GO) test -tags integration -vet=off -count=1 -timeout 40m \
+# $(call tagged-tests,PACKAGES,BUILD FLAGS) runs the tests that `make test` leaves out.
+tagged-tests = $(GO) test $2 -vet=off -count=1 -timeout 40m \
 	-skip "^($$($(call untagged-tests,$1) | paste -s -d '|' -))$$" $1
 # A name that also occurs in a file with a build constraint is not listed.
 untagged-tests = comm -23 <(grep -L '^//go:build' $(1:%=%*_test.go) | $(TEST_NAMES)) \
@@ -75,7 +80,7 @@ help: ## list the targets
 
 .PHONY: build
 build: ## build bin/firn, a static binary
-	CGO_ENABLED=0 $(GO) build -trimpath -o $(BIN)/firn ./cmd/firn
+	$(GO) build -o $(BIN)/firn ./cmd/firn
 
 .PHONY: test
 test: ## run the quick tests, which need only Go
@@ -85,13 +90,14 @@ test: ## run the quick tests, which need only Go
 integration: real-time fake-time ## run the slow tests: both of the following
 
 real-time: build versitygw gopeers ## test the binary with an S3 server and third-party clients (FIRN_CI=1 fails on a missing tool)
-	@$(call tagged-tests,$(REAL_TIME))
-	CGO_ENABLED=0 $(GO) -C $(PROMQL) test -count=1 ./...
+	@$(call tagged-tests,$(REAL_TIME),-tags integration)
+	$(GO) -C $(PROMQL) test -count=1 ./...
 
+# They share the build of the simulation.
 fake-time: ## run the scenarios and other slow tests in fake time
-	@$(call tagged-tests,$(FAKE_TIME))
+	@flags=$$($(SIMULATE) -print-build-flags); $(call tagged-tests,$(FAKE_TIME),$$flags)
 
-FAULTS = CGO_ENABLED=0 $(GO) test -tags integration -count=1 -v ./integration/faults
+FAULTS = $(GO) test -tags integration -count=1 -v ./integration/faults
 
 # The test judges how long writes pause, so nothing else runs beside it.
 .PHONY: faults
@@ -132,7 +138,7 @@ FUZZER := $(CACHE)/fuzz/test
 .PHONY: fuzz
 fuzz: ## run each fuzz target for FUZZTIME (20s)
 	@for package in $$(git grep -lE '^func Fuzz' -- '*_test.go' | xargs -n 1 dirname | sort -u); do \
-	  CGO_ENABLED=0 $(GO) test -c -tags integration -vet=off -fuzz Fuzz -o $(FUZZER) ./$$package; \
+	  $(GO) test -c -tags integration -vet=off -fuzz Fuzz -o $(FUZZER) ./$$package; \
 	  for target in $$(cd $$package && $(FUZZER) -test.list '^Fuzz' | grep '^Fuzz'); do \
 	    echo "fuzz $$package $$target"; \
 	    (cd $$package && $(FUZZER) -test.run '^$$' -test.fuzz "^$$target\$$" -test.fuzztime $(FUZZTIME) \
@@ -168,12 +174,15 @@ CI_TOOLS := build versitygw gopeers python iceberg iceberg-servlet node java con
 
 # Tests of real processes often wait. The steps that have no real deadlines use that time, at the lowest priority.
 .PHONY: ci ci-foreground ci-background
-ci: ## run everything that CI runs after `make test`, and print the time of each step
-	@rm -f $(STEPS)
+ci: export FIRN_CPU_LOG := $(CURDIR)/.cache/scenarios
+ci: ## run everything that CI runs after `make test`, and print the times of the steps and the slowest scenarios
+	@rm -f $(STEPS) $(FIRN_CPU_LOG)
 	@$(STEP) tools $(MAKE) -j 2 test-patterns $(CI_TOOLS)
-	@$(STEP) race $(MAKE) race RACE="$(RACE_CI)"
+	@$(STEP) race $(MAKE) race RACE="$(RACE_CI)" FIRN_CPU_LOG=
 	@FIRN_CI=1 $(MAKE) -j 2 ci-foreground ci-background
 	@FIRN_CI=1 $(STEP) faults $(MAKE) faults
+	@echo "=== The twenty scenarios with the most CPU time"
+	@sort -rn $(FIRN_CPU_LOG) | sed -n 1,20p
 	@$(STEP)
 
 ci-foreground:

@@ -40,7 +40,7 @@ PROMQL := integration/tools/promql
 gopeers: $(TOOLS)/gopeers ## build the test programs that use other Go clients
 
 $(TOOLS)/gopeers: $(GOPEERS)/go.mod $(GOPEERS)/go.sum $(wildcard $(GOPEERS)/*.go)
-	CGO_ENABLED=0 $(GO) -C $(GOPEERS) build -ldflags=-w -o $@ .
+	$(GO) -C $(GOPEERS) build -ldflags=-w -o $@ .
 	@touch $@
 
 $(TOOLS)/golangci-lint: integration/tools/lint/go.mod integration/tools/lint/go.sum
@@ -48,11 +48,11 @@ $(TOOLS)/golangci-lint: integration/tools/lint/go.mod integration/tools/lint/go.
 	@touch $@
 
 $(TOOLS)/helm: integration/tools/helm/go.mod integration/tools/helm/go.sum
-	CGO_ENABLED=0 $(GO) -C integration/tools/helm build -ldflags=-w -o $@ helm.sh/helm/v4/cmd/helm
+	$(GO) -C integration/tools/helm build -ldflags=-w -o $@ helm.sh/helm/v4/cmd/helm
 	@touch $@
 
 $(TOOLS)/nfpm: integration/tools/nfpm/go.mod integration/tools/nfpm/go.sum
-	CGO_ENABLED=0 $(GO) -C integration/tools/nfpm build -ldflags=-w -o $@ github.com/goreleaser/nfpm/v2/cmd/nfpm
+	$(GO) -C integration/tools/nfpm build -ldflags=-w -o $@ github.com/goreleaser/nfpm/v2/cmd/nfpm
 	@touch $@
 
 $(TOOLS)/benchstat: integration/tools/benchstat/go.mod integration/tools/benchstat/go.sum
@@ -122,7 +122,7 @@ $(CACHE)/containers/.installed:
 
 $(CACHE)/testcontainers/.installed: $(addprefix integration/tools/testcontainers/,requirements.txt pom.xml go.sum main.go)
 	$(PIP_AND_MAVEN_INSTALL)
-	CGO_ENABLED=0 $(GO) -C $(<D) build -o $(@D)/round-trip . || { rm $@; exit 1; }
+	$(GO) -C $(<D) build -o $(@D)/round-trip . || { rm $@; exit 1; }
 
 define NPM_INSTALL
 rm -rf $(@D)
@@ -144,7 +144,7 @@ $(CACHE)/azurite/.installed: $(addprefix integration/tools/azurite/,package.json
 	$(NPM_INSTALL)
 
 $(TOOLS)/fake-gcs-server: integration/tools/fakegcs/go.mod integration/tools/fakegcs/go.sum
-	CGO_ENABLED=0 $(GO) -C integration/tools/fakegcs build -ldflags=-w -o $@ github.com/fsouza/fake-gcs-server
+	$(GO) -C integration/tools/fakegcs build -ldflags=-w -o $@ github.com/fsouza/fake-gcs-server
 	@touch $@
 
 .PHONY: node
@@ -198,5 +198,5 @@ $(CACHE)/release/%/firn:
 	rm -rf $(@D)
 	mkdir -p $(@D)/source
 	git archive $* | tar -x -C $(@D)/source
-	CGO_ENABLED=0 $(GO) -C $(@D)/source build -trimpath -o $@ ./cmd/firn
+	$(GO) -C $(@D)/source build -o $@ ./cmd/firn
 	rm -rf $(@D)/source

@@ -25,6 +25,7 @@ func seedTest(t *testing.T, seed uint64) uint64 {
 	if rand.Reader != systemRandom {
 		return seed // starting again would give a second cluster the ids of the first
 	}
+	recordCPU(t)
 	// Most tests have the same seed, and should not all have the same ids.
 	cryptotest.SetGlobalRandom(t, seed^uint64(crc32.ChecksumIEEE([]byte(t.Name())))<<32)
 	t.Cleanup(func() {

@@ -108,8 +108,3 @@ const (
 
 // Leak marks a place where the breakage leak-memory keeps memory forever. It does nothing in this build.
 func Leak() {}
-
-// Stall marks a place where the simulation sometimes delays a goroutine, as a busy machine would. Simulated time does
-// not otherwise advance between two statements. Stall does nothing in this build; with the "breakages" tag it is active
-// regardless of FIRN_BREAK.
-func Stall() {}

@@ -5,7 +5,6 @@ package breakage
 import (
 	"os"
 	"sync/atomic"
-	"time"
 )
 
 var chosen = os.Getenv("FIRN_BREAK")
@@ -75,13 +74,5 @@ type leak struct {
 func Leak() {
 	if leaks {
 		leaked.Store(&leak{next: leaked.Load()})
-	}
-}
-
-// Stall delays about one call in ten, by up to a second. The choice depends only on the simulated time, so it is
-// reproducible from the simulation's seed.
-func Stall() {
-	if now := time.Now().UnixMicro(); now/1000%10 == 0 {
-		<-time.After(time.Duration(now%1000) * time.Millisecond)
 	}
 }

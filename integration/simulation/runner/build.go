@@ -13,22 +13,34 @@ import (
 	"github.com/firnlog/firn/integration/simulation/overlay"
 )
 
+// buildFlags returns the flags with which the simulation and the scenarios are built. The options that it returns lack
+// the overlay if that does not fit.
+func buildFlags(o options, warnings io.Writer) (options, []string, error) {
+	tags := "integration,simulation"
+	if o.breakage != "" || o.breakages != "" {
+		tags += ",breakages"
+	}
+	flags := []string{"-tags", tags}
+	if !o.overlay {
+		return o, flags, nil
+	}
+	index, err := writeOverlay(o)
+	if errors.Is(err, overlay.ErrUnfit) && os.Getenv("FIRN_CI") == "" { // CI must not skip its replays
+		fmt.Fprintln(warnings, err)
+		o.overlay = false
+		return o, flags, nil
+	}
+	return o, append(flags, "-overlay", index), err
+}
+
 // build builds the test binary. It returns the options with its path, and without the overlay if that does not fit.
 func build(o options, out io.Writer) (options, error) {
-	o.binary = filepath.Join(o.directory, "test")
-	arguments := []string{"test", "-c", "-vet=off", "-tags", "integration,breakages", "-o", o.binary}
-	if o.overlay {
-		index, err := writeOverlay(o)
-		switch {
-		case errors.Is(err, overlay.ErrUnfit) && os.Getenv("FIRN_CI") == "": // CI must not skip its replays
-			fmt.Fprintln(out, err)
-			o.overlay = false
-		case err != nil:
-			return o, err
-		default:
-			arguments = append(arguments, "-overlay", index)
-		}
+	o, flags, err := buildFlags(o, out)
+	if err != nil {
+		return o, err
 	}
+	o.binary = filepath.Join(o.directory, "test")
+	arguments := append([]string{"test", "-c", "-vet=off", "-o", o.binary}, flags...)
 	if o.cover {
 		arguments = append(arguments, "-cover", "-coverpkg", "./"+strings.Join(coveredPackages(), ",./"))
 	}

@@ -21,6 +21,7 @@ type options struct {
 	trace, log              string
 	breakages               string
 	overlay, reach, cover   bool
+	printBuildFlags         bool
 	binary, directory       string
 	goCommand               string
 	arguments               []string // passed on to the test binary
@@ -52,6 +53,7 @@ func parse(arguments []string, usage io.Writer) (options, error) {
 	flags.BoolVar(&o.overlay, "overlay", true, "use the runtime overlay")
 	flags.BoolVar(&o.reach, "reach", false, "list the rare paths, and fail if the batch does not reach one")
 	flags.BoolVar(&o.cover, "cover", false, "report statement coverage, and fail if it is below the floor")
+	flags.BoolVar(&o.printBuildFlags, "print-build-flags", false, "only print the flags of the build, for the scenarios")
 	flags.StringVar(&o.binary, "binary", "", "a test binary that an earlier run has built, instead of a new one")
 	flags.StringVar(&o.directory, "directory", ".cache/simulate", "for the binary and the output of failing seeds")
 	flags.StringVar(&o.goCommand, "go", "go", "the go command")
@@ -86,6 +88,11 @@ func run(arguments []string, out io.Writer) error {
 		return err
 	}
 	if err := os.MkdirAll(o.directory, 0o755); err != nil {
+		return err
+	}
+	if o.printBuildFlags {
+		_, flags, err := buildFlags(o, os.Stderr)
+		fmt.Fprintln(out, strings.Join(flags, " "))
 		return err
 	}
 	if o.binary == "" {

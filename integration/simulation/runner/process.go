@@ -70,7 +70,7 @@ func (o options) execute(j job) (outcome, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), o.timeout+time.Minute)
 	defer cancel()
 	command := exec.CommandContext(ctx, o.binary, append(arguments, o.arguments...)...)
-	command.Env = []string{"GOMAXPROCS=1", "GOGC=400"}
+	command.Env = []string{"GOMAXPROCS=1", "GOGC=400", "FIRN_STALL=1"}
 	if o.overlay {
 		command.Env = append(command.Env, schedule(j.seed).Environment()...)
 	}
