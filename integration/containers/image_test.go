@@ -41,7 +41,7 @@ func expectConsoleAndRegistry(t *testing.T) {
 }
 
 func TestLongDockerRunServesTheHost(t *testing.T) {
-	run(t, "-p 9092:9092 -p 9644:9644 -p 8081:8081")
+	run(t, "-p 127.0.0.1:9092:9092 -p 127.0.0.1:9644:9644 -p 127.0.0.1:8081:8081")
 	roundTrip(t, "127.0.0.1:9092")
 	expectConsoleAndRegistry(t)
 	expect(t, "docker exec firn /firn consume t", "hello")

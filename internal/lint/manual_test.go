@@ -35,6 +35,17 @@ func TestManualNamesNoTestsOrCommits(t *testing.T) {
 	})
 }
 
+// The image has no authentication by default, and Docker publishes a port on all interfaces unless told otherwise.
+func TestManualPublishesContainerPortsOnLoopback(t *testing.T) {
+	t.Chdir(root)
+	everywhere := regexp.MustCompile(`(?:-p|--publish)[ =]\d+:\d+`)
+	eachFile(t, func(name string, text []byte) {
+		if found := everywhere.Find(text); found != nil && path.Ext(name) == ".md" {
+			t.Errorf("%s has %q: put 127.0.0.1: before the ports", name, found)
+		}
+	})
+}
+
 // The internals have an index of their own, to which the manual's index links.
 func TestIndexesListEveryPage(t *testing.T) {
 	t.Chdir(root)
