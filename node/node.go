@@ -134,7 +134,7 @@ func Start(ctx context.Context, cfg config.Config, deps Dependencies) (*Node, er
 func start(ctx context.Context, options base.Options, deps Dependencies) (*Node, error) {
 	n := &Node{parts: lifecycle.New(deps.Logger)}
 	if err := n.open(ctx, options, deps); err != nil {
-		return nil, errors.Join(err, n.Stop(context.WithoutCancel(ctx)))
+		return nil, base.WithAdvice(&options.Config, errors.Join(err, n.Stop(context.WithoutCancel(ctx))))
 	}
 	return n, nil
 }

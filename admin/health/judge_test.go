@@ -86,7 +86,7 @@ func TestWhatIsSaid(t *testing.T) {
 			"There is no complete copy on broker 2."},
 		{func(f *Facts) { f.Quorum.Leader = kafka.NoBroker }, "critical quorum_without_leader", "Start a majority of the voters 1, 2 and 3,"},
 		{func(f *Facts) { f.Quorum.Nodes[2].HeardMs = 0 }, "warning voters_missing",
-			"has lost contact with voter 3. The quorum cannot tolerate the loss of another voter. Start it. If a node is permanently lost, run `firn cluster remove-voter 3`."},
+			"has lost contact with voter 3. The quorum cannot tolerate the loss of another voter. Start it. If that fails, its log says what to do. If a node is permanently lost, run `firn cluster remove-voter 3`."},
 		{func(f *Facts) { f.Quorum.Nodes = append(f.Quorum.Nodes, image.QuorumNode{ID: 4, Wanted: true}) }, "warning voters_missing", "can tolerate the loss of 1 more voter"},
 		{func(f *Facts) { f.Quorum.Nodes = append(f.Quorum.Nodes, image.QuorumNode{ID: 4}) }, "", ""}, // an observer
 		{func(f *Facts) { f.Quorum.Nodes[1].CaughtUpMs -= 11_000 }, "warning voters_behind", "Voter 2 has not caught up"},

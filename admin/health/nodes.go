@@ -22,6 +22,9 @@ const (
 	certificateNotice, certificateWarning, certificateCritical = 30 * day, 7 * day, day
 )
 
+// startAdvice is for nodes that are down. Only their own logs know whether they have tried to start.
+const startAdvice = "Start {it|them}. If that fails, {its log says|their logs say} what to do."
+
 func (j *judge) quorum() {
 	leader, led := j.Quorum.Node(j.Quorum.Leader)
 	var voters, missing, behind []kafka.BrokerID
@@ -64,7 +67,7 @@ func (j *judge) quorum() {
 	s := about(missing)
 	j.find("voters_missing", view.Warning, s,
 		"The leader of the metadata quorum has lost contact with "+ids("voter", missing)+". "+margin,
-		"Start {it|them}. If a node is permanently lost, run `firn cluster remove-voter "+s.id()+"`.")
+		startAdvice+" If a node is permanently lost, run `firn cluster remove-voter "+s.id()+"`.")
 	j.find("voters_behind", view.Warning, about(behind),
 		ids("voter", behind)+" {has|have} not caught up with the metadata.",
 		"`firn cluster status` shows the lag. If it does not shrink, check the disk and the network of {that node|those "+
@@ -83,7 +86,7 @@ func (j *judge) brokers() {
 	s := about(fenced)
 	j.find("brokers_fenced", view.Warning, s,
 		ids("broker", fenced)+" {is|are} down: the controller receives no heartbeats from {it|them}.",
-		"Start {it|them}. If a broker is permanently lost, `firn broker drain "+s.id()+"` reassigns its replicas to other "+
+		startAdvice+" If a broker is permanently lost, `firn broker drain "+s.id()+"` reassigns its replicas to other "+
 			"brokers.")
 	s = about(empty)
 	j.find("brokers_unused", view.Notice, s, ids("broker", empty)+" {is|are} down, and {has|have} no replicas.",

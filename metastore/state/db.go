@@ -65,6 +65,12 @@ func Open(options Options) (*DB, error) {
 	return db, nil
 }
 
+// IsCorrupt reports whether err is caused by a damaged file of a database.
+func IsCorrupt(err error) bool {
+	_, inLog := errors.AsType[*corruptLogError](err)
+	return inLog || pebble.IsCorruptionError(err)
+}
+
 func open(options Options) (*DB, error) {
 	if !options.ReadOnly {
 		if err := createMissing(options); err != nil {

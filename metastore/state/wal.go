@@ -32,6 +32,16 @@ const (
 	walSyncedBytes = 19
 )
 
+// corruptLogError describes the first damaged chunk of a write-ahead log.
+type corruptLogError struct {
+	path     string
+	position int
+}
+
+func (e *corruptLogError) Error() string {
+	return fmt.Sprintf("%s is corrupt at byte %d, within data that had been synced", e.path, e.position)
+}
+
 // checkLogs returns an error if a write-ahead log is corrupt below its synced offset.
 func checkLogs(fs vfs.FS, dir string) error {
 	names, err := fs.List(dir)
@@ -49,7 +59,7 @@ func checkLogs(fs vfs.FS, dir string) error {
 			return fmt.Errorf("read %s: %w", path, err)
 		}
 		if position, damaged := findDamage(data, number); damaged {
-			return fmt.Errorf("%s is corrupt at byte %d, within data that had been synced", path, position)
+			return &corruptLogError{path: path, position: position}
 		}
 	}
 	return nil

@@ -83,9 +83,6 @@ type Metadata struct {
 	layers  atomic.Pointer[imageLayers]   // caches the last result of Layers, which is called for every topic
 }
 
-// LockName is the file in a directory that a process holds a lock on while it uses the directory.
-const LockName = ".lock"
-
 // OpenMetadata locks the metadata directory, opens its two databases and waits until all acknowledged commands are
 // applied. With an empty directory, the node creates or joins a cluster. The metadata then has at least feature.Lowest.
 func OpenMetadata(ctx context.Context, parts *lifecycle.Parts, options Options) (*Metadata, error) {
@@ -159,10 +156,9 @@ func OpenMetadata(ctx context.Context, parts *lifecycle.Parts, options Options) 
 // openState locks the metadata directory and opens the state database. It returns the options for the raft database.
 func (m *Metadata) openState(parts *lifecycle.Parts) (raft state.Options, err error) {
 	dir := m.Config.MetadataDir
-	lock, err := m.FS.Lock(path.Join(dir, LockName))
+	lock, err := LockMetadata(m.FS, dir)
 	if err != nil {
-		return raft, fmt.Errorf("%s is in use, probably by another firn process: stop it, or use another --data-dir: %w",
-			dir, err)
+		return raft, err
 	}
 	parts.OnClose("the metadata directory's lock", lock.Close)
 	databases := state.Options{

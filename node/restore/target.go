@@ -202,9 +202,9 @@ func (r *restoration) removeMark() error {
 // fails if another process holds the directory lock.
 func (r *restoration) clear() error {
 	fsys, cfg := r.files.FS, &r.files.Config
-	lock, err := fsys.Lock(path.Join(cfg.MetadataDir, base.LockName))
+	lock, err := base.LockMetadata(fsys, cfg.MetadataDir)
 	if err != nil {
-		return fmt.Errorf("%s is in use: %w", cfg.MetadataDir, err)
+		return err
 	}
 	if err := lock.Close(); err != nil {
 		return err
