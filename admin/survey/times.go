@@ -2,10 +2,10 @@ package survey
 
 import (
 	"context"
-	"slices"
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/firnlog/firn/broker/replica"
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
@@ -45,7 +45,13 @@ func (b *Broker) addTimes(ctx context.Context, told *Log, tp kafka.TopicPartitio
 			told.RemoteUntil, doubtful = s.MaxTimestamp, s.Level > 0 && s.MaxTimestamp >= 0 || manifest.Backdated(s)
 		}
 	}
-	return doubtful || slices.ContainsFunc(remote[:min(len(remote), 1)], manifest.SizedLikeMarkers)
+	return doubtful || len(remote) > 0 && (manifest.SizedLikeMarkers(remote[0]) || hidesOldest(remote[0], told.Start))
+}
+
+// hidesOldest reports whether the record at start may be older than its segment's MinTimestamp. Without time bounds,
+// that is only the timestamp of the segment's first record.
+func hidesOldest(s command.Summary, start int64) bool {
+	return s.Level == 0 && s.Flags&command.HasTimeBounds == 0 && s.BaseOffset < start
 }
 
 // correctAll calls correctTimes for the logs with the given indexes, and then lets Newest cover the remote records.
@@ -91,6 +97,22 @@ func (b *Broker) correctTimes(ctx context.Context, told *Log) {
 		if from > told.Start && entry.MinTimestamp >= 0 {
 			told.Oldest = entry.MinTimestamp
 		}
+		if hidesOldest(entry.Summary(), from) {
+			told.Oldest = Earlier(told.Oldest, b.firstTimestamp(ctx, told.ID))
+		}
 		return
 	}
+}
+
+// firstTimestamp reads the timestamp of a partition's first record. It returns −1 if that fails.
+func (b *Broker) firstTimestamp(ctx context.Context, id kafka.TopicIDPartition) int64 {
+	p, err := b.options.Replicas.PartitionByID(id)
+	if err != nil {
+		return -1
+	}
+	first, err := p.FindOffset(ctx, replica.OffsetQuery{Timestamp: 0, CurrentLeaderEpoch: kafka.NoLeaderEpoch})
+	if err != nil {
+		return -1
+	}
+	return first.Timestamp
 }

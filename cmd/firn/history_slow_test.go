@@ -18,7 +18,6 @@ import (
 
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/cmd/firn/cli"
-	"github.com/firnlog/firn/internal/defect"
 )
 
 const (
@@ -103,9 +102,6 @@ func TestHistorySeeksLikePlainRecordsInSegmentsWithoutTimeBounds(t *testing.T) {
 
 func TestHistoryStartsAtALateRecordOfASegmentWithoutTimeBounds(t *testing.T) {
 	t.Parallel()
-	if defect.Expect(t, "such a segment knows only its first timestamp", `plain is shown from \d+`) {
-		return
-	}
 	r := unboundedHistory(t, "plain")
 	for len(r.records) > 1 {
 		r.trim(r.records[1])
