@@ -80,6 +80,19 @@ func TestRestoredClusterCollectsTopicsWhoseDeletionIsFinal(t *testing.T) {
 	})
 }
 
+func TestRestoreOfNamedTopicsReportsTheFoldersOfDeletedOnes(t *testing.T) {
+	inCluster(t, 1, inheriting("0"), func(c *testbed.Cluster) {
+		uploaded(c, "final", "kept", "other")
+		want := c.PrefixOf("final")
+		deleteTopic(c, "final")
+		loseAllDisks(c)
+		whole := c.Restore(1, firn.RestoreOptions{DryRun: true})
+		testbed.ExpectEqual(c.T, "folders that a whole restore leaves", len(whole.OrphanedFolders), 0)
+		named := c.Restore(1, firn.RestoreOptions{Topics: []string{"kept"}})
+		testbed.ExpectEqual(c.T, "folders that --topic leaves", strings.Join(named.OrphanedFolders, " "), want)
+	})
+}
+
 // The replaced cluster has deleted a topic that the replacing one uses.
 func TestInheritedDeletionSparesThePrefixOfAnotherOwner(t *testing.T) {
 	inCluster(t, 1, inheriting("0"), func(c *testbed.Cluster) {

@@ -63,6 +63,9 @@ type RestoreReport struct {
 	// DeletedTopics lists the topics that are restored as deleted. Their deletion can still be undone in the restored
 	// cluster.
 	DeletedTopics []RestoredTopic `json:"deleted_topics"`
+	// OrphanedFolders lists the old cluster's topic folders in the bucket that the restored cluster neither serves nor
+	// deletes.
+	OrphanedFolders []string `json:"orphaned_folders,omitempty"`
 
 	// OffsetsReused is the reason why new records reuse the offsets of lost ones: ReuseRequested, or "" if they do not.
 	OffsetsReused string `json:"offsets_reused"`

@@ -108,6 +108,10 @@ func Restore(ctx context.Context, cfg config.Config, deps node.Dependencies, opt
 	if err := r.checkStopped(ctx); err != nil {
 		return nil, err
 	}
+	orphans, err := r.plan.Orphans(ctx, r.bucket)
+	if err != nil {
+		return nil, err
+	}
 	if options.DryRun {
 		r.fitPlan(nil)
 		err = r.findTimes(ctx)
@@ -119,6 +123,7 @@ func Restore(ctx context.Context, cfg config.Config, deps node.Dependencies, opt
 	}
 	report = r.report()
 	report.CheckpointKey, report.Times = r.plan.Choice.Checkpoint, r.times
+	report.OrphanedFolders = orphans
 	report.Seconds = time.Since(begun).Seconds()
 	return report, nil
 }

@@ -179,6 +179,10 @@ func (r *restoreResult) writeDeleted(w io.Writer) {
 		fmt.Fprintf(w, "Topic %s with id %s (%s) stays deleted; `firn undo topic` brings it back.\n", topic.Name, topic.ID,
 			human.Bytes(bytes))
 	}
+	for _, folder := range r.OrphanedFolders {
+		fmt.Fprintf(w, "The bucket keeps %s, which belongs to a topic that was deleted or is in no checkpoint. firn does "+
+			"not serve or delete its objects.\n", folder)
+	}
 }
 
 // maxDamageLines limits how many unreadable objects the text output lists for each partition, and for the backup.
