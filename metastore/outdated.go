@@ -33,8 +33,7 @@ func (s *Store) Prepare(ctx context.Context, cmd command.Command) error {
 // Releases is what a node knows about the releases that the other nodes run.
 type Releases struct {
 	Leader kafka.BrokerID // the quorum leader, or kafka.NoBroker
-	// OlderLeader is true if another node leads and does not offer a level above feature.Lowest. Its release is unknown,
-	// because those releases offer their firn.initial.version.
+	// OlderLeader is true if another node leads and supports no level above feature.Lowest.
 	OlderLeader bool
 	// Stale lists, in order, this node and the fenced brokers if their registrations lack feature.Lowest. They keep an
 	// older leader from raising the level. It is set only with OlderLeader.
@@ -77,9 +76,12 @@ func (s *Store) releasesAsFollower(ctx context.Context) Releases {
 	if known.OlderLeader = err == nil && said.level <= feature.Lowest; !known.OlderLeader {
 		return known
 	}
+	if said.level < feature.Lowest {
+		known.Older = append(known.Older, leader.ID) // a dedicated controller has no registration
+	}
 	for _, broker := range s.Latest().Brokers {
 		switch {
-		case highestLevel(broker.Features) >= feature.Lowest:
+		case highestLevel(broker.Features) >= feature.Lowest || broker.ID == leader.ID:
 		case broker.ID == s.options.NodeID || broker.Fenced:
 			known.Stale = append(known.Stale, broker.ID)
 		default:

@@ -18,7 +18,7 @@ import (
 // An operator may raise the level of a node that is alone. It goes on serving, and starts again.
 func TestANodeServesAtARaisedFeatureLevel(t *testing.T) {
 	cfg, err := config.Load(config.Sources{DataDir: t.TempDir(), Set: []string{
-		"listeners=PLAINTEXT://127.0.0.1:0", "firn.http.listener=127.0.0.1:0", "firn.initial.version=11",
+		"listeners=PLAINTEXT://127.0.0.1:0", "firn.http.listener=127.0.0.1:0", "firn.initial.version=12",
 	}})
 	if err != nil {
 		t.Fatal(err)

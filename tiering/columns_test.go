@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/firnlog/firn/broker/record"
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/heavy"
 	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/internal/vfs"
@@ -16,22 +15,6 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/repack"
 )
-
-func startWithColumns(t *testing.T, s setup) *broker {
-	b := start(t, newDisks(t), s)
-	b.propose(command.SetFeatureLevel{Name: command.Feature, Level: feature.Columns})
-	return b
-}
-
-func TestColumnsWaitForTheirFeatureLevel(t *testing.T) {
-	inBubble(t, func(t *testing.T) {
-		s := packed(usual())
-		s.topic["retention.ms"] = "-1"
-		b := start(t, newDisks(t), s)
-		b.sealEvents(record.None)
-		b.expectCodecs("z")
-	})
-}
 
 // sealEvents uploads a segment of JSON events in batches of ten.
 func (b *broker) sealEvents(codec record.Codec) {
@@ -79,7 +62,7 @@ func TestColumnsAreTheDefaultForLongRetention(t *testing.T) {
 		inBubble(t, func(t *testing.T) {
 			s := usual()
 			s.topic[settings.RemotePack], s.topic["retention.ms"] = c.pack, fmt.Sprint(c.retention.Milliseconds())
-			b := startWithColumns(t, s)
+			b := start(t, newDisks(t), s)
 			b.sealEvents(record.LZ4)
 			b.expectCodecs(c.want)
 			b.expectSame(b.readAll(0))
@@ -89,7 +72,7 @@ func TestColumnsAreTheDefaultForLongRetention(t *testing.T) {
 
 func TestPackingConvertsHistoryToColumnsAndAdvisesAgainstZstd(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
-		b := startWithColumns(t, usual())
+		b := start(t, newDisks(t), usual())
 		b.sealEvents(record.None)
 		b.setPack(settings.PackZstd)
 		for _, codec := range []record.Codec{record.None, record.Snappy, record.Zstd} {
@@ -140,7 +123,7 @@ func TestAnUploadThatRunsOutOfTimeForColumnsIsFinishedLater(t *testing.T) {
 				return nil
 			})
 		}
-		b := startWithColumns(t, s)
+		b := start(t, newDisks(t), s)
 		b.produceEvents(record.None, 2500)
 		slow.Store(true)
 		b.seal()
@@ -164,7 +147,7 @@ func TestConvertingToColumnsNeverEnlargesAnObject(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		s, random := usual(), rand.New(rand.NewPCG(1, 2))
 		s.topic[settings.RemotePack], s.packing = settings.PackZstd, heavy.New(heavy.InMemory())
-		b := startWithColumns(t, s)
+		b := start(t, newDisks(t), s)
 		b.produceEvents(record.None, 20)
 		b.produceBytes(11, false)
 		for range 30 { // columns do not shrink these

@@ -191,7 +191,7 @@ func TestWhatIsSaid(t *testing.T) {
 			"warning nodes_disk_full, warning deleted_topic_on_disk", "1 deleted partition of topic orders"},
 		{func(f *Facts) { f.Reports[2].Bytes = 50 << 30 }, "notice load_uneven", "broker 3 has 50.0 GiB on disk"},
 		{func(f *Facts) { f.Reports[2].Release = "v1" }, "notice releases_mixed", "v1 on node 3; v2 on nodes 1 and 2."},
-		{func(f *Facts) { f.Image = f.Image.WithFeatureLevel(command.Feature, feature.Lowest) }, "notice feature_level", "--raise 12`"},
+		{func(f *Facts) { f.Image = f.Image.WithFeatureLevel(command.Feature, feature.Lowest) }, "notice feature_level", "--raise 13`"},
 	} {
 		facts := well()
 		c.change(facts)

@@ -9,7 +9,7 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-func TestASingleNodeIsToldWhatLevel12Protects(t *testing.T) {
+func TestASingleNodeIsToldToRaiseItsLevel(t *testing.T) {
 	for own, told := range map[int16]bool{feature.Lowest: false, feature.Newest: true} {
 		img := image.Empty().WithFeatureLevel(command.Feature, feature.Lowest).WithBroker(&image.Broker{ID: 1})
 		facts := &Facts{Node: 1, OwnLevel: own, Image: img}
@@ -19,7 +19,7 @@ func TestASingleNodeIsToldWhatLevel12Protects(t *testing.T) {
 				text = finding.What + finding.Advice
 			}
 		}
-		named := strings.Contains(text, "unclean election") && strings.Contains(text, command.RaiseCommand(own))
+		named := strings.Contains(text, command.RaiseCommand(own))
 		if named != told || strings.Contains(text, "Upgrade broker") {
 			t.Errorf("a node that supports level %d is told: %q", own, text)
 		}

@@ -3,10 +3,6 @@ package view
 // PathPins is the path of the routes about pins.
 const PathPins = "/api/v1/pins"
 
-// ReadsAllFormats is the query string without which a broker of 0.7 does not pin packed objects, objects with hidden
-// records or attached topics. Later brokers ignore it.
-const ReadsAllFormats = "?formats=packed,hidden,attached"
-
 // PinRequest is a request for a snapshot of a topic's remote segments. Their objects are not deleted during the lease,
 // so a program can read them directly from the bucket.
 type PinRequest struct {

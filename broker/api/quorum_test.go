@@ -159,16 +159,16 @@ func TestUpdateFeaturesRefuses(t *testing.T) {
 		update kmsg.UpdateFeaturesRequestFeatureUpdate
 		reason string // none: it is fine
 	}{
+		{featureUpdate("firn.version", 13, featureUpgrade), ""},
 		{featureUpdate("firn.version", 12, featureUpgrade), ""},
-		{featureUpdate("firn.version", 11, featureUpgrade), ""},
-		{featureUpdate("firn.version", 11, featureSafeDowngrade), ""},
+		{featureUpdate("firn.version", 12, featureSafeDowngrade), ""},
 		{featureUpdate("group.version", 1, featureUpgrade), ""},
 		{featureUpdate("metadata.version", 33, featureUnsafeDowngrade), ""},
-		{featureUpdate("firn.version", 12, featureSafeDowngrade), "this is an upgrade from 11"},
-		{featureUpdate("firn.version", 13, featureUpgrade), "release 0.8 supports levels 0 to 12"},
-		{featureUpdate("firn.version", -1, featureUpgrade), "release 0.8 supports levels 0 to 12"},
-		{featureUpdate("firn.version", 12, 0), "unknown upgrade type 0"},
-		{featureUpdate("firn.version", 12, 4), "unknown upgrade type 4"},
+		{featureUpdate("firn.version", 13, featureSafeDowngrade), "this is an upgrade from 12"},
+		{featureUpdate("firn.version", 14, featureUpgrade), "release 0.9 supports levels 0 to 13"},
+		{featureUpdate("firn.version", -1, featureUpgrade), "release 0.9 supports levels 0 to 13"},
+		{featureUpdate("firn.version", 13, 0), "unknown upgrade type 0"},
+		{featureUpdate("firn.version", 13, 4), "unknown upgrade type 4"},
 		{featureUpdate("group.version", 0, featureUnsafeDowngrade), "is fixed by the release"},
 		{featureUpdate("nonsense", 1, featureUpgrade), "unknown feature"},
 		{featureUpdate("nonsense", 0, featureSafeDowngrade), "unknown feature"},
@@ -185,7 +185,7 @@ func TestUpdateFeaturesRefuses(t *testing.T) {
 			t.Errorf("%+v: %v: %s", test.update, kafka.Errno(resp.ErrorCode), message)
 		}
 	}
-	if level := n.meta.Image().FeatureLevel("firn.version"); level != 11 {
+	if level := n.meta.Image().FeatureLevel("firn.version"); level != 12 {
 		t.Errorf("requests that only validate have set level %d", level)
 	}
 }
@@ -200,7 +200,7 @@ func TestUpdateFeaturesRaisesTheLevelOnceAllBrokersKnowIt(t *testing.T) {
 		}
 		must(n.meta.Propose(t.Context(), command.AdmitBroker{ID: id, Features: features, Fenced: true, Replaces: replaces}))
 	}
-	raise := featureUpdate("firn.version", 12, featureUpgrade)
+	raise := featureUpdate("firn.version", 13, featureUpgrade)
 	finalized := func() (int16, int64) {
 		req := kmsg.NewPtrApiVersionsRequest()
 		req.ClientSoftwareName, req.ClientSoftwareVersion = "test", "1"
@@ -212,24 +212,24 @@ func TestUpdateFeaturesRaisesTheLevelOnceAllBrokersKnowIt(t *testing.T) {
 		}
 		return 0, resp.FinalizedFeaturesEpoch
 	}
-	admit(8, command.FeatureRange{Name: "firn.version", Max: 11})
+	admit(8, command.FeatureRange{Name: "firn.version", Max: 12})
 	resp := n.updateFeatures(1, false, featureUpdate("group.version", 1, featureUpgrade), raise)
 	if kafka.Errno(resp.ErrorCode) != kafka.InvalidUpdateVersion || !strings.Contains(*resp.ErrorMessage, "broker 8") {
 		t.Errorf("broker 8 is too old: %+v", resp)
 	}
 	level, before := finalized()
-	if level != 11 {
+	if level != 12 {
 		t.Errorf("level %d is finalized in epoch %d", level, before)
 	}
-	admit(8, command.FeatureRange{Name: "firn.version", Max: 12})
-	resp = n.updateFeatures(0, false, featureUpdate("firn.version", 12, 0))
+	admit(8, command.FeatureRange{Name: "firn.version", Max: 13})
+	resp = n.updateFeatures(0, false, featureUpdate("firn.version", 13, 0))
 	if resp.ErrorCode != 0 || len(resp.Results) != 1 || resp.Results[0].Feature != "firn.version" {
-		t.Errorf("all brokers know level 12: %+v", resp)
+		t.Errorf("all brokers know level 13: %+v", resp)
 	}
-	if level, epoch := finalized(); level != 12 || epoch <= before {
+	if level, epoch := finalized(); level != 13 || epoch <= before {
 		t.Errorf("level %d is finalized in epoch %d", level, epoch)
 	}
-	resp = n.updateFeatures(2, false, featureUpdate("firn.version", 11, featureUnsafeDowngrade))
+	resp = n.updateFeatures(2, false, featureUpdate("firn.version", 12, featureUnsafeDowngrade))
 	if kafka.Errno(resp.ErrorCode) != kafka.InvalidUpdateVersion || !strings.Contains(*resp.ErrorMessage, "would become unreadable") {
 		t.Errorf("a downgrade would lose data: %+v", resp)
 	}

@@ -440,7 +440,7 @@ func testPins(t *testing.T, s bucketShell) {
 	server := cli.HTTPFlag{Address: s.http}
 	var pin view.Pin
 	request := view.PinRequest{Topic: "history", Partitions: []view.PinRange{{Partition: 1}}}
-	if err := server.Send(t.Context(), view.PathPins+view.ReadsAllFormats, request, &pin); err != nil {
+	if err := server.Send(t.Context(), view.PathPins, request, &pin); err != nil {
 		t.Fatal(err)
 	}
 	listed := firn(t, "", "tier", "pins", "--http", s.http)

@@ -16,16 +16,16 @@ import (
 func TestOperateFeatureLevel(t *testing.T) {
 	t.Parallel()
 	var s shell
-	s.broker, s.http = startNode(t, "firn.initial.version=11")
-	s.expectWords(t, "cluster feature-level --raise 11", 0, "feature level 11\n")
-	s.expectWords(t, "cluster feature-level --raise 12 --dry-run", 0, "level 11, would be raised to 12")
+	s.broker, s.http = startNode(t, "firn.initial.version=12")
+	s.expectWords(t, "cluster feature-level --raise 12", 0, "feature level 12\n")
+	s.expectWords(t, "cluster feature-level --raise 13 --dry-run", 0, "level 12, would be raised to 13")
 	s.expectWords(t, "cluster feature-level --raise 999", cli.ExitFailed, "supports levels")
-	advised := strings.Fields(strings.Replace(command.RaiseCommand(12), "HOST:PORT", s.broker, 1))
-	if got := firn(t, "", advised[1:]...); !strings.Contains(got.out, "level 12, raised from 11") {
+	advised := strings.Fields(strings.Replace(command.RaiseCommand(13), "HOST:PORT", s.broker, 1))
+	if got := firn(t, "", advised[1:]...); !strings.Contains(got.out, "level 13, raised from 12") {
 		t.Errorf("%s: %+v", advised, got)
 	}
-	s.expectWords(t, "cluster feature-level", 0, "feature level 12\n")
-	s.expectWords(t, "cluster feature-level --raise 11", cli.ExitFailed, "cannot be lowered")
+	s.expectWords(t, "cluster feature-level", 0, "feature level 13\n")
+	s.expectWords(t, "cluster feature-level --raise 12", cli.ExitFailed, "cannot be lowered")
 }
 
 func TestOperateBrokerSettings(t *testing.T) {

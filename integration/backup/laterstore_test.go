@@ -11,9 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/firnlog/firn"
-	"github.com/firnlog/firn/cluster/registration"
 	"github.com/firnlog/firn/integration/testbed"
-	"github.com/firnlog/firn/internal/feature"
 )
 
 const tieredSetting = "remote.storage.enable"
@@ -130,22 +128,6 @@ func TestStoreDefaultsWaitForABrokerWithAnotherStore(t *testing.T) {
 		c.ExpectSetting("t", tieredSetting, "false", 1)
 		expectNotice(c, "waiting for broker 2")
 		addStore(c, testbed.SharedStore, 2)
-		c.ExpectSetting("t", tieredSetting, "true", 1)
-		expectBackup(c, true)
-	})
-}
-
-func TestStoreDefaultsWaitForTheLastOlderBroker(t *testing.T) {
-	withDefault(t, 3, func(c *testbed.Cluster) {
-		c.Member(3).Features = registration.FeaturesUpTo(feature.Lowest)
-		c.SetStore("", c.Voters...)
-		c.Begin(c.Voters...)
-		createPlain(c, "t")
-		addStore(c, testbed.SharedStore, c.Voters...)
-		c.ExpectSetting("t", tieredSetting, "false", 1)
-		expectBackup(c, false)
-		c.Member(3).Features = nil
-		addStore(c, testbed.SharedStore, 3)
 		c.ExpectSetting("t", tieredSetting, "true", 1)
 		expectBackup(c, true)
 	})

@@ -15,7 +15,6 @@ import (
 	"github.com/firnlog/firn"
 	"github.com/firnlog/firn/integration/machine"
 	"github.com/firnlog/firn/integration/testbed"
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/tiering/objectstore/objectstoretest"
 )
 
@@ -99,14 +98,6 @@ func TestOnlyReplicaGetsItsBackupAfterALostDisk(t *testing.T) {
 func TestAutomaticUncleanElectionTakesTheBackup(t *testing.T) {
 	besideOnlyReplica(t, []string{"unclean.leader.election.enable=true"}, func(c *testbed.Cluster) {
 		expectBack(c, "a b c", writeAndLose(c, "a b c", 4))
-	})
-}
-
-func TestElectionTakesTheBackupWithoutACeilingAtLevel11(t *testing.T) {
-	besideOnlyReplica(t, []string{fmt.Sprint("firn.initial.version=", feature.Lowest)}, func(c *testbed.Cluster) {
-		writeAndLose(c, "a b c", 4)
-		c.Must(c.Elect(kadm.ElectLiveReplica, "t"))
-		expectBack(c, "a b c", 2)
 	})
 }
 

@@ -99,12 +99,12 @@ func clusterToolCommands() []toolCommand {
 			`Dynamic configs for broker 2 are:\n  log\.retention\.ms=8640000 .*\n` +
 			`Dynamic configs for broker 3 are:\n  log\.retention\.ms=8650000 .*\n` +
 			`Dynamic configs for broker 4 are:\nDefault configs for brokers in the cluster are:\n$`},
-		{tool: features, command: "describe", wants: `^Feature: firn\.version .* FinalizedVersionLevel: 12 .*\n`},
-		{tool: features, command: "upgrade --feature firn.version=12", wants: `^firn\.version was upgraded to 12\.\n$`},
-		{tool: features, command: "upgrade --feature firn.version=13", wants: `release \S+ supports levels 0 to 12`,
+		{tool: features, command: "describe", wants: `^Feature: firn\.version .* FinalizedVersionLevel: 13 .*\n`},
+		{tool: features, command: "upgrade --feature firn.version=13", wants: `^firn\.version was upgraded to 13\.\n$`},
+		{tool: features, command: "upgrade --feature firn.version=14", wants: `release \S+ supports levels 0 to 13`,
 			lacks: "(no release has that level)"},
 		{tool: features, command: "downgrade --feature firn.version=0", more: "--unsafe",
-			wants: `data stored since level 12 would become unreadable`, lacks: "(a level never goes down)"},
+			wants: `data stored since level 13 would become unreadable`, lacks: "(a level never goes down)"},
 		{tool: quorum, command: "--command-config", more: "FILE add-controller",
 			wants: `^Added controller 4 with directory id [\w-]{22} and endpoints: CONTROLLER://127\.0\.0\.1:\d+\n$`},
 		{tool: quorum, command: "describe", more: "--status", wants: `CurrentObservers: +\[\]\n$`},

@@ -247,8 +247,8 @@ func clusterCommands() []toolCommand {
 			wants: `^ID +HOST .*\n1 +127\.0\.0\.1 +\d+ +null +unfenced +broker +\n$`},
 		{tool: cluster, command: "unregister --id 1", more: broker, wants: `InvalidRequestException: broker 1 is running`,
 			lacks: "(the only broker cannot be unregistered)"},
-		{tool: features, command: "describe", wants: `^Feature: firn\.version\s+SupportedMinVersion: 0\s+SupportedMaxVersion: 12\s+` +
-			`FinalizedVersionLevel: 12\s+Epoch: \d+\nFeature: group\.version .* FinalizedVersionLevel: 1 .*\n` +
+		{tool: features, command: "describe", wants: `^Feature: firn\.version\s+SupportedMinVersion: 0\s+SupportedMaxVersion: 13\s+` +
+			`FinalizedVersionLevel: 13\s+Epoch: \d+\nFeature: group\.version .* FinalizedVersionLevel: 1 .*\n` +
 			`Feature: metadata\.version\s+SupportedMinVersion: 4\.4-IV2\s+SupportedMaxVersion: 4\.4-IV2\s+` +
 			`FinalizedVersionLevel: 4\.4-IV2\s+Epoch: \d+\n` +
 			`Feature: share\.version .* FinalizedVersionLevel: 2 .*\nFeature: streams\.version .* FinalizedVersionLevel: 1 .*\n` +
@@ -256,8 +256,8 @@ func clusterCommands() []toolCommand {
 		{tool: features, command: "version-mapping", wants: `^metadata\.version=33 `},
 		{tool: features, command: "feature-dependencies", more: "--feature transaction.version=2",
 			wants: `^transaction\.version=2 has no dependencies\.\n$`},
-		{tool: features, command: "upgrade --feature firn.version=12", more: "--dry-run",
-			wants: `^firn\.version can be upgraded to 12\.\n$`},
+		{tool: features, command: "upgrade --feature firn.version=13", more: "--dry-run",
+			wants: `^firn\.version can be upgraded to 13\.\n$`},
 		{tool: features, command: "upgrade --feature group.version=1", wants: `^group\.version was upgraded to 1\.\n$`},
 		{tool: features, command: "downgrade --feature group.version=0", wants: `is fixed by the release`, lacks: fixedLevels},
 		{tool: features, command: "disable --feature group.version", wants: `is fixed by the release`, lacks: fixedLevels},

@@ -12,15 +12,15 @@ import (
 	"github.com/firnlog/firn/integration/testbed"
 )
 
-// afterALoss runs a node at a feature level. Its table web.t has rows of the offsets 0 to 19, which the log has lost.
+// afterALoss runs a node. Its table web.t has rows of the offsets 0 to 19, which the log has lost.
 // The log has other records at 0 to 9, which are not exported yet.
-func afterALoss(t *testing.T, level int16, body func(*testbed.Cluster)) {
+func afterALoss(t *testing.T, body func(*testbed.Cluster)) {
 	settings := []string{
 		"firn.tier.gc.grace.ms=10000", "firn.tier.upload.deadline.ms=10000", "firn.log.flush.policy=os",
 		testbed.NoBackup, // it would store the records whose loss is the subject
 	}
 	testbed.InCluster(t, 1, 1, settings, func(c *testbed.Cluster) {
-		c.BeginAt(level, 1)
+		c.Begin(1)
 		c.CreateTopic("t", 1, map[string]string{"remote.storage.enable": "true"})
 		c.ProduceBatches("t", 0, 0, 20)
 		c.Configure(1, "t", testbed.ExportedTo("web.t")...)
@@ -49,7 +49,7 @@ func expectOrder(c *testbed.Cluster, path, query, offsets string, want int, word
 }
 
 func TestAnErasureByOffsetKeepsTheRowOfALostRecord(t *testing.T) {
-	afterALoss(t, 12, func(c *testbed.Cluster) {
+	afterALoss(t, func(c *testbed.Cluster) {
 		exportAfterALoss(c)
 		eraseOneRecord(c)
 		awaitErasure(c, `"table":"web.t","table_rows":1`)
@@ -65,7 +65,7 @@ func TestAnErasureByOffsetKeepsTheRowOfALostRecord(t *testing.T) {
 }
 
 func TestAnErasureByOffsetKeepsTheRowOfALossThatTheExportHasYetToNotice(t *testing.T) {
-	afterALoss(t, 12, func(c *testbed.Cluster) {
+	afterALoss(t, func(c *testbed.Cluster) {
 		eraseOneRecord(c)
 		c.Sleep(2 * time.Minute)
 		c.Configure(1, "t", "firn.export.table=web.t")
@@ -75,9 +75,9 @@ func TestAnErasureByOffsetKeepsTheRowOfALossThatTheExportHasYetToNotice(t *testi
 }
 
 func TestAnErasureByOffsetRemovesAllRowsOnlyOnRequest(t *testing.T) {
-	afterALoss(t, 11, func(c *testbed.Cluster) {
+	afterALoss(t, func(c *testbed.Cluster) {
 		exportAfterALoss(c)
-		expectOrder(c, view.PathErase, "", "0:7\n", 409, "only from feature level 12")
+		expectOrder(c, view.PathErase, "", "0:7\n0:15\n", 409, "--all-rows")
 		expectOrder(c, view.PathErase, "&all_rows=true", "0:7\n0:15\n", 200, "All rows at the given offsets")
 		awaitErasure(c, `"table":"web.t","table_rows":3`)
 		c.AwaitRows("web.t", 27)

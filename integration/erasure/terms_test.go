@@ -308,17 +308,6 @@ func TestAnOrderForSeveralTopicsIsRefusedAsAWhole(t *testing.T) {
 	})
 }
 
-func TestErasureByFieldNeedsItsFeatureLevel(t *testing.T) {
-	testbed.InCluster(t, 1, 1, nil, func(c *testbed.Cluster) {
-		c.BeginAt(11, 1)
-		c.CreateTopic("t", 1, map[string]string{"remote.storage.enable": "true"})
-		if status, body := c.HTTP(1, "POST", view.PathErase+"/t?field=id", "42"); status == 200 ||
-			!strings.Contains(body, "requires feature level 12") {
-			t.Error(status, body)
-		}
-	})
-}
-
 // Erasure by field and a lost key list, restore: the restored cluster continues with the list that was uploaded again.
 func TestErasureByFieldSurvivesTheLossOfItsListAndOfTheCluster(t *testing.T) {
 	whileErasing(t, nil, func(e *erasing) {

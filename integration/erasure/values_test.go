@@ -18,7 +18,6 @@ import (
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/integration/machine"
 	"github.com/firnlog/firn/integration/testbed"
-	"github.com/firnlog/firn/internal/feature"
 )
 
 func (e *erasing) register(schemas ...sr.Schema) {
@@ -215,8 +214,7 @@ func TestErasureByFieldNamesTheOtherFieldsThatItMatches(t *testing.T) {
 	})
 }
 
-// The node's feature level cannot store an erasure by field, without which the topic must not be served.
-func TestRestoreAddsNoTopicToANodeThatCannotContinueItsErasure(t *testing.T) {
+func TestRestoreAddsATopicToANodeTogetherWithItsErasure(t *testing.T) {
 	onOneNode(t, "", func(e *erasing) {
 		e.sendIn(dialects()["json"], 0, 10)
 		e.ExpectResponse(1, "POST "+view.PathHistory+"/t/seal", 200)
@@ -226,17 +224,9 @@ func TestRestoreAddsNoTopicToANodeThatCannotContinueItsErasure(t *testing.T) {
 		e.Crash(machine.LoseAllUnsynced, 1)
 		e.Wipe(1)
 		e.Members[1].Settings = append(e.Members[1].Settings, "firn.tier.other.clusters="+lost.Hex())
-		e.BeginAt(feature.Lowest, 1)
-		e.Stop(1)
-		options := firn.RestoreOptions{Cluster: lost, Topics: []string{"t"}}
-		e.RejectsRestore(1, options, "--raise 12")
 		e.Begin(1)
-		if _, added := e.Inspect(1).Image().Topic("t"); added {
-			t.Fatal("the node has the topic without its erasure")
-		}
-		e.RaiseLevel(feature.Newest)
 		e.Stop(1)
-		e.Restore(1, options)
+		e.Restore(1, firn.RestoreOptions{Cluster: lost, Topics: []string{"t"}})
 		e.Begin(1)
 		testbed.ExpectWords(t, e.awaitAll(), `"records":2,`)
 	})

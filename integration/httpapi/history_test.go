@@ -39,7 +39,7 @@ func TestHistoryShowsLocationAndCost(t *testing.T) {
 		between := time.Now().UnixMilli()
 		c.ProduceBatches("events", 1, 50, 20)
 		testbed.ExpectEqual(t, "verified, by the scrub before the topic", testbed.Sees[view.TopicHistory](v, "/history/events").Summary.VerifiedAt, 0)
-		v.Call("POST /pins"+view.ReadsAllFormats, view.PinRequest{Topic: "events"}, 200)
+		v.Call("POST /pins", view.PinRequest{Topic: "events"}, 200)
 		c.HTTP(2, "POST", view.PathVerify+"?depth=listing", "")
 		c.Sleep(2 * time.Second)
 

@@ -113,12 +113,6 @@ func TestLocalRecordsOfACompactedTopicAreScanned(t *testing.T) {
 	})
 }
 
-func TestAFieldIsIndexedOnlyFromItsFeatureLevel(t *testing.T) {
-	atSite(t, 1, []string{"firn.initial.version=11"}, []string{"firn.index=key"}, func(s *site) {
-		s.Rejected(s.Alter("t", "firn.index", allTerms), kerr.InvalidConfig, "")
-	})
-}
-
 func TestAMisspelledFieldIsReportedAlthoughTheIndexRulesOutEverything(t *testing.T) {
 	atSite(t, 1, nil, []string{"firn.index=value:customer.id,value:custmer.id"}, func(s *site) {
 		s.write(1000)

@@ -30,8 +30,8 @@ func TestFeatureLevelOfNewClusterIsHighestThatVotersSupport(t *testing.T) {
 		"an older voter":   {3, func(c *testbed.Cluster) { c.Member(3).Features = testbed.PreviousRelease() }, feature.Lowest},
 		"an older founder": {3, func(c *testbed.Cluster) { c.Member(1).Features = testbed.PreviousRelease() }, feature.Lowest},
 		"a newer founder":  {3, func(c *testbed.Cluster) { c.Member(1).Features = nextRelease() }, testbed.NewestLevel},
-		"set on one voter": {3, func(c *testbed.Cluster) { c.Member(2).Settings = []string{"firn.initial.version=11"} }, feature.Lowest},
-		"set on one node":  {1, func(c *testbed.Cluster) { c.Settings = []string{"firn.initial.version=11"} }, feature.Lowest},
+		"set on one voter": {3, func(c *testbed.Cluster) { c.Member(2).Settings = []string{"firn.initial.version=12"} }, feature.Lowest},
+		"set on one node":  {1, func(c *testbed.Cluster) { c.Settings = []string{"firn.initial.version=12"} }, feature.Lowest},
 	} {
 		t.Run(name, func(t *testing.T) {
 			testbed.InCluster(t, 1, test.voters, nil, func(c *testbed.Cluster) {
@@ -49,14 +49,14 @@ func TestFeatureLevelOfNewClusterIsHighestThatVotersSupport(t *testing.T) {
 }
 
 func TestNoClusterIsCreatedBelowTheLowestLevel(t *testing.T) {
-	testbed.InCluster(t, 1, 1, []string{"firn.initial.version=10"}, func(c *testbed.Cluster) {
+	testbed.InCluster(t, 1, 1, []string{"firn.initial.version=11"}, func(c *testbed.Cluster) {
 		c.Start(1)
-		c.ExpectFailedStart(1, "firn.initial.version is 10", "feature levels 11 to 12")
+		c.ExpectFailedStart(1, "firn.initial.version is 11", "feature levels 12 to 13")
 	})
 	testbed.InCluster(t, 1, 3, nil, func(c *testbed.Cluster) {
 		c.Member(3).Features = olderRelease()
 		c.Start(1, 2, 3)
-		c.ExpectWaiting(1, 30*time.Second, "node 3 offers only feature level 10", "upgrade that node")
+		c.ExpectWaiting(1, 30*time.Second, "node 3 offers only feature level 11", "upgrade that node")
 	})
 }
 
@@ -65,14 +65,14 @@ func TestFeatureLevelMustBeSupportedByJoiningNode(t *testing.T) {
 		c.Begin(1)
 		c.Member(2).Features = testbed.PreviousRelease()
 		c.Start(2)
-		c.ExpectWaiting(2, 30*time.Second, fmt.Sprintf("uses level %d of firn.version", testbed.NewestLevel), "supports 0 to 11")
+		c.ExpectWaiting(2, 30*time.Second, fmt.Sprintf("uses level %d of firn.version", testbed.NewestLevel), "supports 0 to 12")
 	})
 	testbed.InCluster(t, 1, 1, nil, func(c *testbed.Cluster) {
 		c.BeginAt(feature.Lowest, 1)
 		c.Member(2).Features = testbed.PreviousRelease()
 		c.Begin(2)
 		c.ExpectLevel(feature.Lowest)
-		c.UpdateLevel(1, testbed.NewestLevel, testbed.FeatureUpgrade, "broker 2 supports levels 0 to 11")
+		c.UpdateLevel(1, testbed.NewestLevel, testbed.FeatureUpgrade, "broker 2 supports levels 0 to 12")
 		c.Members[2].Features = nil
 		c.Restart(2)
 		c.ExpectLevel(feature.Lowest)
@@ -128,13 +128,12 @@ func TestFeatureLevelSurvivesRestore(t *testing.T) {
 	}
 }
 
-func TestFeatureLevelPendingSafetyFixesAppearInHealth(t *testing.T) {
+func TestFeatureLevelThatIsNotRaisedAppearsInHealth(t *testing.T) {
 	testbed.InCluster(t, 1, 3, nil, func(c *testbed.Cluster) {
 		expect := func(words string) {
 			t.Helper()
 			said := c.ExpectHealth(1, "feature_level")
 			want := []string{words, fmt.Sprint("--raise ", testbed.NewestLevel)}
-			want = append(want, "after an unclean election for a lost disk")
 			for _, text := range want {
 				if !strings.Contains(said, text) {
 					t.Errorf("health does not say %q: %s", text, said)
@@ -161,7 +160,7 @@ func olderRelease() []command.FeatureRange { return registration.FeaturesUpTo(fe
 func TestFeatureLevelRejectsOlderRelease(t *testing.T) {
 	testbed.InCluster(t, 1, 3, nil, func(c *testbed.Cluster) {
 		c.BeginAt(feature.Lowest, 1, 2, 3)
-		rejection := []string{"uses level 11 of firn.version", "supports 0 to 10", "run another release on that node"}
+		rejection := []string{"uses level 12 of firn.version", "supports 0 to 11", "run another release on that node"}
 		c.Member(4).Features = olderRelease()
 		c.Start(4)
 		c.ExpectWaiting(4, 30*time.Second, rejection...)

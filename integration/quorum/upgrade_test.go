@@ -177,26 +177,35 @@ func TestQuorumRecoveryUpgradesTheMetadata(t *testing.T) {
 	})
 }
 
+// Release 0.7 left the cluster at level 11, at which brokers without a rack acknowledged records before any sync.
+func TestUpgradeMakesAcknowledgedRecordsDurableWithoutACommand(t *testing.T) {
+	testbed.InCluster(t, 1, 3, []string{twoArchivedDirectories}, func(c *testbed.Cluster) {
+		loadArchive(c, "3c97c202-cluster")
+		c.Begin(1, 2, 3)
+		c.ExpectLevel(12)
+		c.AwaitInSync("history")
+		want := c.Read("history", 0, 0)
+		want = append(want, c.ProduceBatches("history", 0, len(want), 200)...)
+		c.Crash(machine.LoseAllUnsynced, 1, 2, 3)
+		c.Begin(1, 2, 3)
+		c.AwaitInSync("history")
+		testbed.ExpectSame(t, c.Read("history", 0, 0), want)
+	})
+}
+
 // The cluster has the files of release 0.7, which ran with the default settings for flushing and the backup.
-func TestUpgradedClusterSurvivesAPowerLossALostDiskAndARestore(t *testing.T) {
+func TestUpgradedClusterSurvivesALostDiskAndARestore(t *testing.T) {
 	testbed.InCluster(t, 1, 3, []string{twoArchivedDirectories}, func(c *testbed.Cluster) {
 		const topic, archived = "history", 150
 		loadArchive(c, "3c97c202-cluster")
 		c.Begin(1, 2, 3)
-		c.ExpectLevel(11)
+		c.ExpectLevel(feature.Lowest)
 		c.AwaitInSync(topic)
 		want := c.Read(topic, 0, 0)
 		if len(want) != archived {
 			t.Fatalf("%d records of release 0.7, want %d", len(want), archived)
 		}
-		c.RaiseLevel(12)
-		c.Sleep(2 * time.Second)
 		want = append(want, c.ProduceBatches(topic, 0, archived, 100)...)
-
-		c.Crash(machine.LoseAllUnsynced, 1, 2, 3)
-		c.Begin(1, 2, 3)
-		c.AwaitInSync(topic)
-		testbed.ExpectSame(t, c.Read(topic, 0, 0), want)
 
 		c.LoseDiskOf(topic)
 		c.Sleep(2 * time.Minute)

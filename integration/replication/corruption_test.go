@@ -7,22 +7,39 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/firnlog/firn"
 	"github.com/firnlog/firn/integration/machine"
 	"github.com/firnlog/firn/integration/testbed"
 	"github.com/firnlog/firn/internal/vfs"
 )
 
-const (
-	flushByGroup = "firn.log.flush.policy=group"
-	// withoutJournal is for tests that corrupt recent records, which a journal would repair.
-	withoutJournal = "firn.initial.version=11"
-)
+const flushByGroup = "firn.log.flush.policy=group"
+
+// beginWithoutJournals starts nodes whose disks have no space for a journal. It is for tests that corrupt
+// recent records, which a journal would repair.
+func beginWithoutJournals(c *testbed.Cluster, ids ...int) {
+	for _, id := range ids {
+		m := c.Member(id)
+		equip := m.Equip
+		m.Equip = func(d *firn.Dependencies) {
+			equip(d)
+			d.FS = vfs.NewFaulty(d.FS, func(op vfs.Op) error {
+				if op.Kind == vfs.OpCreate && strings.Contains(op.Name, "/.firn_journal_") {
+					return syscall.ENOSPC
+				}
+				return nil
+			})
+		}
+	}
+	c.Begin(ids...)
+}
 
 // All three replicas have flushed every record, and two of them are unharmed.
 //
@@ -37,8 +54,8 @@ func TestCorruptReplicaDoesNotLeadAfterTruncation(t *testing.T) {
 		"a kill and a corrupt length":       {machine.LoseNothing, testbed.InFirstLength},
 	} {
 		t.Run(name, func(t *testing.T) {
-			testbed.InCluster(t, 1, 1, []string{flushByGroup, withoutJournal}, func(c *testbed.Cluster) {
-				c.Begin(1, 2, 3)
+			testbed.InCluster(t, 1, 1, []string{flushByGroup}, func(c *testbed.Cluster) {
+				beginWithoutJournals(c, 1, 2, 3)
 				c.CreateOn([]int{1, 2, 3}, "t", map[string]string{"min.insync.replicas": "2", "remote.storage.enable": "false"})
 				sent := c.ProduceBatches("t", 0, 0, 100)
 				c.Crash(test.loses, 1)
@@ -55,8 +72,8 @@ func TestCorruptReplicaDoesNotLeadAfterTruncation(t *testing.T) {
 
 // A power loss usually tears a write on every busy broker, which must not make all of them indispensable.
 func TestCorruptReplicaPairResumesWithLongerFlushedLog(t *testing.T) {
-	testbed.InCluster(t, 1, 3, []string{flushByGroup, withoutJournal}, func(c *testbed.Cluster) {
-		c.Begin(1, 2, 3)
+	testbed.InCluster(t, 1, 3, []string{flushByGroup}, func(c *testbed.Cluster) {
+		beginWithoutJournals(c, 1, 2, 3)
 		c.CreateOn([]int{1, 2, 3}, "t", map[string]string{"min.insync.replicas": "2", "remote.storage.enable": "false"})
 		c.CreateOn([]int{1}, "single", nil)
 		sent := c.ProduceBatches("t", 0, 0, 100)
@@ -218,8 +235,8 @@ func TestCorruptReplicaIsDeletedIfLeaderHasAllRecords(t *testing.T) {
 
 // Unclean election and corrupt replica: it is not elected.
 func TestCorruptReplicaIsAvoidedByUncleanElectionAfterPowerLoss(t *testing.T) {
-	testbed.InCluster(t, 1, 3, []string{withoutJournal}, func(c *testbed.Cluster) {
-		c.Begin(1, 2, 3)
+	testbed.InCluster(t, 1, 3, nil, func(c *testbed.Cluster) {
+		beginWithoutJournals(c, 1, 2, 3)
 		c.CreateOn([]int{1, 2, 3}, "t", map[string]string{"remote.storage.enable": "false"})
 		sent := c.ProduceBatches("t", 0, 0, 100)
 		c.Sleep(5 * time.Second)
@@ -235,10 +252,12 @@ func TestCorruptReplicaIsAvoidedByUncleanElectionAfterPowerLoss(t *testing.T) {
 
 // loseOneRack cuts the power of all replicas. Only the leader 1 and broker 2 have every record on disk, and the high
 // watermark that broker 2 has saved is older than the last one.
-func loseOneRack(t *testing.T, outage time.Duration, body func(c *testbed.Cluster, sent []*kgo.Record),
-	settings ...string,
+func loseOneRack(t *testing.T, outage time.Duration, begin func(*testbed.Cluster, ...int),
+	body func(c *testbed.Cluster, sent []*kgo.Record),
 ) {
-	testbed.BesideController(t, append(settings, "broker.rack=one"), func(c *testbed.Cluster) {
+	testbed.InCluster(t, 1, 0, []string{"broker.rack=one"}, func(c *testbed.Cluster) {
+		c.Voters, c.Brokers = []int{4}, []string{testbed.Address(4)}
+		begin(c, 1, 2, 3, 4)
 		c.CreateOn([]int{1, 2, 3}, "t", map[string]string{"min.insync.replicas": "2", "remote.storage.enable": "false"})
 		sent := c.ProduceBatches("t", 0, 0, 20)
 		c.Sleep(time.Minute)
@@ -255,7 +274,7 @@ func TestCorruptReplicaInOneRackDoesNotSilentlyTruncateFollowers(t *testing.T) {
 	for _, outage := range []time.Duration{0, time.Minute} {
 		for _, order := range [][]int{{2, 3, 1}, {2, 1, 3}} {
 			t.Run(fmt.Sprint(order, " after ", outage), func(t *testing.T) {
-				loseOneRack(t, outage, func(c *testbed.Cluster, sent []*kgo.Record) {
+				loseOneRack(t, outage, beginWithoutJournals, func(c *testbed.Cluster, sent []*kgo.Record) {
 					c.FlipByteOfT(1, len(c.LogOf(1, "t", 0))-1)
 					for _, id := range order {
 						c.Begin(id)
@@ -263,7 +282,7 @@ func TestCorruptReplicaInOneRackDoesNotSilentlyTruncateFollowers(t *testing.T) {
 					c.AwaitISR("t", 1, 2, 3)
 					testbed.ExpectEqual(t, "the end offset", c.EndOf("t", 0), int64(len(sent)))
 					testbed.ExpectEqual(t, "a loss is reported", strings.Contains(c.Findings(4), "records_lost"), false)
-				}, withoutJournal)
+				})
 			})
 		}
 	}
@@ -271,7 +290,7 @@ func TestCorruptReplicaInOneRackDoesNotSilentlyTruncateFollowers(t *testing.T) {
 
 // The leader's segment ends cleanly, so only the missing journal shows that it may lack records.
 func TestCorruptReplicaWithoutItsJournalIsComparedBeforeItLeads(t *testing.T) {
-	loseOneRack(t, time.Minute, func(c *testbed.Cluster, sent []*kgo.Record) {
+	loseOneRack(t, time.Minute, (*testbed.Cluster).Begin, func(c *testbed.Cluster, sent []*kgo.Record) {
 		for _, name := range []string{"/.firn_journal_0", "/.firn_journal_1"} {
 			c.Must(c.Members[1].Disks.Files.Remove(testbed.FirstDirectory + name))
 		}
@@ -290,7 +309,7 @@ func TestIntactLeaderInOneRackResumesWithoutTheFollowersThatAreDown(t *testing.T
 		"a follower has lost its disk": func(c *testbed.Cluster) { c.Wipe(2); c.Begin(2) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			loseOneRack(t, time.Minute, func(c *testbed.Cluster, sent []*kgo.Record) {
+			loseOneRack(t, time.Minute, (*testbed.Cluster).Begin, func(c *testbed.Cluster, sent []*kgo.Record) {
 				returns(c)
 				c.Begin(1)
 				c.AwaitISR("t", 1, 2)
@@ -352,8 +371,8 @@ func TestRemountEndsEligibility(t *testing.T) {
 
 // The start finds the damage, cuts the log there and says so.
 func TestCorruptReplicaTruncatedAfterKillDoesNotLead(t *testing.T) {
-	testbed.InCluster(t, 1, 1, []string{withoutJournal}, func(c *testbed.Cluster) {
-		c.Begin(1, 2, 3)
+	testbed.InCluster(t, 1, 1, nil, func(c *testbed.Cluster) {
+		beginWithoutJournals(c, 1, 2, 3)
 		c.CreateOn([]int{1, 2, 3}, "t", map[string]string{"min.insync.replicas": "2", "remote.storage.enable": "false"})
 		sent := c.ProduceBatches("t", 0, 0, 100)
 		c.Sleep(2 * time.Second)
@@ -375,8 +394,8 @@ func TestCorruptReplicaTruncatedAfterKillDoesNotLead(t *testing.T) {
 
 // A leader that flushes every write has no proof either once the start finds a corrupt batch among them.
 func TestCorruptReplicaDoesNotLeadWithCorruptFlushedTail(t *testing.T) {
-	testbed.InCluster(t, 1, 1, []string{flushByGroup, withoutJournal}, func(c *testbed.Cluster) {
-		c.Begin(1, 2, 3)
+	testbed.InCluster(t, 1, 1, []string{flushByGroup}, func(c *testbed.Cluster) {
+		beginWithoutJournals(c, 1, 2, 3)
 		c.CreateOn([]int{1, 2, 3}, "t", map[string]string{"min.insync.replicas": "2", "remote.storage.enable": "false"})
 		sent := c.ProduceBatches("t", 0, 0, 100)
 		c.Crash(machine.LoseNothing, 1)

@@ -10,10 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/firnlog/firn/cluster/registration"
 	"github.com/firnlog/firn/integration/machine"
 	"github.com/firnlog/firn/integration/testbed"
-	"github.com/firnlog/firn/internal/feature"
 )
 
 const minimumSetting = "min.insync.replicas"
@@ -93,10 +91,10 @@ func TestDefaultMinimumNeedsThreeReplicasAndYieldsToAnySetting(t *testing.T) {
 	}
 }
 
-func TestDefaultMinimumWaitsForAllBrokersAndASecondInSyncReplica(t *testing.T) {
+func TestDefaultMinimumWaitsForASecondInSyncReplica(t *testing.T) {
 	withThreeBrokers(t, func(c *testbed.Cluster) {
-		c.Member(5).Features = registration.FeaturesUpTo(feature.Lowest)
-		c.BeginAt(feature.Lowest, 1, 2, 3, 4, 5)
+		c.Member(5).Settings = []string{minimumSetting + "=1"}
+		c.Begin(1, 2, 3, 4, 5)
 		c.CreateOn([]int{2, 3, 4}, "t", nil)
 		expect := func(minimum string, want error) {
 			t.Helper()
@@ -109,7 +107,7 @@ func TestDefaultMinimumWaitsForAllBrokersAndASecondInSyncReplica(t *testing.T) {
 		expect("1", nil)
 		c.Stop(3, 4)
 		expect("1", nil)
-		c.Member(5).Features = nil
+		c.Member(5).Settings = nil
 		c.Restart(5)
 		expect("1", nil)
 		c.Begin(3)

@@ -128,29 +128,22 @@ func inThreeRacks(t *testing.T, body func(c *testbed.Cluster)) {
 	})
 }
 
-// The records are only in the leader's journal. A cluster gets this guarantee as soon as its level is raised.
+// The records are only in the leader's journal.
 func TestPowerLossOfAllNodesLosesNothingByDefault(t *testing.T) {
-	for _, level := range []int{11, 12} {
-		testbed.InCluster(t, 1, 3, []string{fmt.Sprint("firn.initial.version=", level)}, func(c *testbed.Cluster) {
-			c.Begin(1, 2, 3)
-			c.CreateReplicated("t", 1)
-			sent := c.ProduceBatches("t", 0, 0, 100)
-			if level == 11 {
-				c.RaiseLevel(testbed.NewestLevel)
-				c.Sleep(2 * time.Second)
-			}
-			sent = append(sent, c.ProduceBatches("t", 0, 100, 100)...)
-			leader := int(c.Partition("t").Leader)
-			whole := len(c.LogOf(leader, "t", 0))
-			c.Crash(machine.LoseAllUnsynced, 1, 2, 3)
-			if len(c.LogOf(leader, "t", 0)) == whole {
-				t.Errorf("from level %d: the leader has synced its segment", level)
-			}
-			c.Begin(1, 2, 3)
-			c.AwaitInSync("t")
-			testbed.ExpectSame(t, c.Read("t", 0, 0), sent)
-		})
-	}
+	testbed.InCluster(t, 1, 3, nil, func(c *testbed.Cluster) {
+		c.Begin(1, 2, 3)
+		c.CreateReplicated("t", 1)
+		sent := c.ProduceBatches("t", 0, 0, 200)
+		leader := int(c.Partition("t").Leader)
+		whole := len(c.LogOf(leader, "t", 0))
+		c.Crash(machine.LoseAllUnsynced, 1, 2, 3)
+		if len(c.LogOf(leader, "t", 0)) == whole {
+			t.Error("the leader has synced its segment")
+		}
+		c.Begin(1, 2, 3)
+		c.AwaitInSync("t")
+		testbed.ExpectSame(t, c.Read("t", 0, 0), sent)
+	})
 }
 
 // Where all lose power and everything that they can, what was acknowledged more than a second before is still there.

@@ -5,7 +5,6 @@ package simulation
 import (
 	"slices"
 
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/image"
 )
@@ -21,10 +20,9 @@ func backedUpReplica(a *actor) {
 
 // comeback is what a partition must have when it gets a leader again, after its only replica has lost its disk.
 type comeback struct {
-	broker       kafka.BrokerID
-	directory    kafka.UUID // the lost one
-	backedUp     int64      // the end of the partition in the newest restore point
-	skipsOffsets bool
+	broker    kafka.BrokerID
+	directory kafka.UUID // the lost one
+	backedUp  int64      // the end of the partition in the newest restore point
 
 	// These fields are set at the election.
 	elected bool
@@ -53,7 +51,7 @@ func lostOnlyReplica(e *episode) {
 	case !got.elected:
 	case got.tier.End < got.backedUp:
 		e.failf("%v has lost records of the backup, which ended at offset %d: %+v", all[at].name, got.backedUp, got.tier)
-	case got.skipsOffsets && next < got.seen:
+	case next < got.seen:
 		e.failf("%v reuses the offsets [%d, %d)", all[at].name, next, got.seen)
 	default:
 		e.tracef("%v has the records of its backup again: %+v", all[at].name, got)
@@ -63,7 +61,6 @@ func lostOnlyReplica(e *episode) {
 // expectComeback returns nil unless a node, which is down, has the only replica of a partition with a current backup.
 func (e *episode) expectComeback(id kafka.TopicIDPartition, n *node) *comeback {
 	point := e.newestPoint(e.backupFolder())
-	skipsOffsets := e.newestImage().Supports(feature.Lowest)
 	e.model.mu.Lock()
 	defer e.model.mu.Unlock()
 	h := e.model.historyByID[id]
@@ -74,9 +71,7 @@ func (e *episode) expectComeback(id kafka.TopicIDPartition, n *node) *comeback {
 	if entry == nil || entry.Problem != "" || entry.LeaderEpoch != h.spec.Epoch || !isCovered(e.model.newest, id) {
 		return nil
 	}
-	h.comeback = &comeback{
-		broker: n.brokerID(), directory: h.spec.Directories[0], backedUp: entry.End, skipsOffsets: skipsOffsets,
-	}
+	h.comeback = &comeback{broker: n.brokerID(), directory: h.spec.Directories[0], backedUp: entry.End}
 	return h.comeback
 }
 
@@ -101,7 +96,7 @@ func (h *history) followComeback() {
 		c.tier = *h.spec.Tier
 	}
 	for _, l := range h.losses {
-		if l.settled.IsZero() && c.skipsOffsets {
+		if l.settled.IsZero() {
 			l.skipsOffsets, l.to = true, c.tier.Ceiling
 		}
 	}

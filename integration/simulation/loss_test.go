@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/firnlog/firn/internal/epochs"
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
@@ -133,7 +132,7 @@ func flushesBeforeCommit(img *image.Image, partition kafka.TopicIDPartition, id 
 	}
 	return spec.Leader == id && !slices.ContainsFunc(spec.ISR, func(member kafka.BrokerID) bool {
 		other, ok := img.Broker(member)
-		if ok && own.Rack == nil && other.Rack == nil && img.Supports(feature.Journal) {
+		if ok && own.Rack == nil && other.Rack == nil {
 			return false
 		}
 		return member != id && (!ok || own.Rack == nil || other.Rack == nil || *own.Rack != *other.Rack)

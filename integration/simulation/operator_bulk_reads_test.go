@@ -45,7 +45,7 @@ func readPinned(a *actor, topic string) {
 	var pin view.Pin
 	asked, generation := time.Now(), a.faults.setbacks.Load()
 	body := fmt.Sprintf(`{"topic":%q}`, topic)
-	if a.call(oneOf(a.random, a.brokers()...), http.MethodPost, view.PathPins+view.ReadsAllFormats, body, &pin) != nil {
+	if a.call(oneOf(a.random, a.brokers()...), http.MethodPost, view.PathPins, body, &pin) != nil {
 		return
 	}
 	a.tracef("pinned %s", topic)

@@ -198,7 +198,7 @@ func (r *tableRun) Complete(ctx context.Context, _ *export.Plan, request *export
 		})
 	}
 	if err == nil && r.has("bulk-reads") && !r.since(healing) && r.call(oneOf(r.random, r.brokers()...), http.MethodPost,
-		view.PathPins+view.ReadsAllFormats, fmt.Sprintf(`{"topic":%q}`, name), &r.pin) == nil {
+		view.PathPins, fmt.Sprintf(`{"topic":%q}`, name), &r.pin) == nil {
 		r.source.Use(r.bucket, snapshotOf(r.actor, r.pin))
 	}
 	return err

@@ -91,7 +91,7 @@ func (s *Scenario) Verification() (answer view.Verification) {
 func (s *Scenario) Pin(request view.PinRequest) (pin view.Pin) {
 	s.Helper()
 	body := Try(json.Marshal(request)).OrFail(s.T)
-	status, answer := s.HTTP(http.MethodPost, view.PathPins+view.ReadsAllFormats, string(body))
+	status, answer := s.HTTP(http.MethodPost, view.PathPins, string(body))
 	if status != http.StatusOK {
 		s.Fatalf("pin %+v: %d %s", request, status, answer)
 	}

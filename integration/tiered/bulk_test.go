@@ -274,7 +274,7 @@ func TestBulkReadOfAPinSkipsHiddenRecords(t *testing.T) {
 		s.DeleteRecords("t", 150)
 		expectPin("", 170, 170)
 		expectPin("", 200, 200)
-		for _, ignored := range []string{"", "?formats=packed", view.ReadsAllFormats} {
+		for _, ignored := range []string{"", "?formats=packed", "?formats=packed,hidden,attached"} {
 			expectPin(ignored, 0, 150)
 		}
 		responseOf[view.Dropped](s, http.MethodPost, view.PathUndoDrop+"/t")

@@ -129,7 +129,7 @@ func TestTierStatusIsCompleteOnEveryNode(t *testing.T) {
 				}
 			}
 			var pin view.Pin
-			code, body := c.HTTP(id, http.MethodPost, view.PathPins+view.ReadsAllFormats, `{"topic":"events"}`)
+			code, body := c.HTTP(id, http.MethodPost, view.PathPins, `{"topic":"events"}`)
 			testbed.Must(t, json.Unmarshal([]byte(body), &pin))
 			if code != http.StatusOK || len(pin.Partitions) != 3 {
 				t.Fatalf("node %d answers %d: %s", id, code, body)

@@ -44,8 +44,7 @@ func inBothTransactionVersions(t *testing.T, body func(c *testbed.Cluster, produ
 
 // The leader is down at the commit, so the marker is not written before the deletion.
 //
-// Undo of a topic and commit without a marker yet: it is committed. Below feature level 12, a replica must start the
-// last upload within 30 seconds for that.
+// Undo of a topic and commit without a marker yet: it is committed.
 func TestACommittedTransactionComesBackWithItsTopic(t *testing.T) {
 	inBothTransactionVersions(t, func(c *testbed.Cluster, producer *kgo.Client) {
 		_, _, err := producer.ProducerID(c.Ctx())

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/firnlog/firn/integration/testbed"
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/tiering/objectstore/objectstoretest"
 )
 
@@ -21,7 +20,7 @@ func TestRestoreKeepsRecordsThatWereHiddenForATableAfterTheCheckpoint(t *testing
 	testbed.InCluster(t, 1, 0, configs, func(cluster *testbed.Cluster) {
 		c := exported{cluster, objectstoretest.NewFaulty(cluster.Bucket, nil)}
 		c.Voters, c.Brokers, c.Exports.Warehouse = []int{4}, []string{testbed.Address(4)}, c.warehouse
-		c.BeginAt(feature.Lowest, 1, 2, 3, 4)
+		c.Begin(1, 2, 3, 4)
 		c.CreateOn([]int{1, 2}, "t", map[string]string{
 			"remote.storage.enable": "true", "retention.ms": "-1", "min.insync.replicas": "1",
 		})
@@ -58,7 +57,7 @@ func TestRestoreKeepsTheConfiguredShortestUndoPeriod(t *testing.T) {
 	}
 	testbed.InCluster(t, 1, 0, configs, func(c *testbed.Cluster) {
 		c.Voters, c.Brokers = []int{4}, []string{testbed.Address(4)}
-		c.BeginAt(feature.Lowest, 1, 2, 3, 4)
+		c.Begin(1, 2, 3, 4)
 		c.CreateOn([]int{1, 2}, "t", map[string]string{
 			"remote.storage.enable": "true", "retention.ms": "-1", "min.insync.replicas": "1",
 		})

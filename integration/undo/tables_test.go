@@ -10,7 +10,6 @@ import (
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/integration/machine"
 	"github.com/firnlog/firn/integration/testbed"
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/tiering/objectstore/objectstoretest"
 )
@@ -25,7 +24,7 @@ type exported struct {
 }
 
 // withTable runs a scenario in which t has replicas on the nodes 1 and 2, and no records yet. Node 4 is the controller.
-func withTable(t *testing.T, level int16, tiered string, body func(exported)) {
+func withTable(t *testing.T, tiered string, body func(exported)) {
 	configs := []string{
 		"firn.tier.roll.ms=2000", "firn.tier.merge.bytes=0", "firn.tier.gc.grace.ms=20000",
 		"firn.tier.checkpoint.interval.ms=2000", "firn.tier.upload.deadline.ms=10000",
@@ -33,7 +32,7 @@ func withTable(t *testing.T, level int16, tiered string, body func(exported)) {
 	testbed.InCluster(t, 1, 0, configs, func(c *testbed.Cluster) {
 		warehouse := objectstoretest.NewFaulty(c.Bucket, nil)
 		c.Voters, c.Brokers, c.Exports.Warehouse = []int{4}, []string{testbed.Address(4)}, warehouse
-		c.BeginAt(level, 1, 2, 3, 4)
+		c.Begin(1, 2, 3, 4)
 		c.CreateOn([]int{1, 2}, "t", map[string]string{
 			"remote.storage.enable": tiered, "retention.ms": "-1", "min.insync.replicas": "1",
 		})
@@ -80,17 +79,16 @@ func (c exported) expectComplete(rows int) {
 
 func TestRetentionKeepsWhatATableLacks(t *testing.T) {
 	for name, test := range map[string]struct {
-		level             int16
 		tiered, retention string
 		visible           int64
 	}{
-		"hidden by age":    {feature.Lowest, "true", "retention.ms=5000", 200},
-		"hidden by size":   {feature.Lowest, "true", "retention.bytes=0", 200},
-		"untiered by age":  {feature.Lowest, "false", "retention.ms=5000", 100},
-		"untiered by size": {feature.Lowest, "false", "retention.bytes=0", 100},
+		"hidden by age":    {"true", "retention.ms=5000", 200},
+		"hidden by size":   {"true", "retention.bytes=0", 200},
+		"untiered by age":  {"false", "retention.ms=5000", 100},
+		"untiered by size": {"false", "retention.bytes=0", 100},
 	} {
 		t.Run(name, func(t *testing.T) {
-			withTable(t, test.level, test.tiered, func(c exported) {
+			withTable(t, test.tiered, func(c exported) {
 				c.fallBehind(test.retention)
 				c.expectWait(test.visible)
 				c.Crash(machine.LoseNothing, 1) // the next leader cannot find out the table's position
@@ -105,7 +103,7 @@ func TestRetentionKeepsWhatATableLacks(t *testing.T) {
 
 func TestRetentionKeepsAllForATableThatHasNeverCommitted(t *testing.T) {
 	for tiered, visible := range map[string]int64{"true": 200, "false": 0} {
-		withTable(t, feature.Lowest, tiered, func(c exported) {
+		withTable(t, tiered, func(c exported) {
 			c.breakWarehouse()
 			c.Configure(4, "t", append(testbed.ExportedTo("web.t"), "retention.ms=5000")...)
 			c.ProduceBatches("t", 0, 0, 200)
@@ -117,7 +115,7 @@ func TestRetentionKeepsAllForATableThatHasNeverCommitted(t *testing.T) {
 }
 
 func TestRetentionAsksTheBrokerThatExportsTheTable(t *testing.T) {
-	withTable(t, feature.Lowest, "true", func(c exported) {
+	withTable(t, "true", func(c exported) {
 		testbed.Must(t, testbed.Try(c.Admin().UpdatePartitions(c.Ctx(), 2, "t")).OrFail(t).Error())
 		c.MoveReplicas("t", 1, 3, 4)
 		c.AwaitReplicas("t", 1, 3, 4)
@@ -135,7 +133,7 @@ func TestRetentionAsksTheBrokerThatExportsTheTable(t *testing.T) {
 }
 
 func TestRecordsThatAreKeptForATableSurviveARestore(t *testing.T) {
-	withTable(t, feature.Lowest, "true", func(c exported) {
+	withTable(t, "true", func(c exported) {
 		c.fallBehind("retention.ms=5000")
 		c.RestoreOnNode4()
 		c.Sleep(overdue)
@@ -146,7 +144,7 @@ func TestRecordsThatAreKeptForATableSurviveARestore(t *testing.T) {
 
 // The plan is stored while the records are still on the disks, so it has no pin, and its next attempt finds a gap.
 func TestAnInterruptedExportDoesNotSkipRecordsThatExpiredMeanwhile(t *testing.T) {
-	withTable(t, feature.Lowest, "true", func(c exported) {
+	withTable(t, "true", func(c exported) {
 		c.Configure(4, "t", append(testbed.ExportedTo("web.t"), "firn.remote.roll.ms=10000")...)
 		c.ProduceBatches("t", 0, 0, 100)
 		c.AwaitRows("web.t", 100)
@@ -164,7 +162,7 @@ func TestAnInterruptedExportDoesNotSkipRecordsThatExpiredMeanwhile(t *testing.T)
 }
 
 func TestAnErasureReachesRecordsThatAreKeptForATable(t *testing.T) {
-	withTable(t, feature.Lowest, "true", func(c exported) {
+	withTable(t, "true", func(c exported) {
 		c.fallBehind("retention.ms=5000")
 		if status, body := c.HTTP(4, "POST", view.PathErase+"/t?format=offsets", "0:150\n"); status != 200 {
 			t.Fatal(status, body)
@@ -191,7 +189,7 @@ func TestRecordsThatAreGivenUpLeaveALastingGapInTheTable(t *testing.T) {
 		"a drill":           {"true", func(c exported) { c.SetForAll(settings.ExportPaused, "true") }, 100},
 	} {
 		t.Run(name, func(t *testing.T) {
-			withTable(t, feature.Lowest, test.tiered, func(c exported) {
+			withTable(t, test.tiered, func(c exported) {
 				c.fallBehind("retention.ms=5000")
 				test.giveUp(c)
 				if c.Sleep(5 * time.Second); test.tiered == "true" {
@@ -213,7 +211,7 @@ func TestRecordsThatAreGivenUpLeaveALastingGapInTheTable(t *testing.T) {
 }
 
 func TestATopicsDeletionDoesNotWaitForItsTable(t *testing.T) {
-	withTable(t, feature.Lowest, "true", func(c exported) {
+	withTable(t, "true", func(c exported) {
 		c.fallBehind("retention.ms=5000")
 		c.DeleteTopic("t")
 		c.Within(10*time.Minute, "the objects are collected", func() bool { return len(c.Segments()) == 0 })

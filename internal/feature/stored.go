@@ -18,7 +18,6 @@ const (
 	Inheritance      = 11 // the metadata stores the predecessors
 	RemovalsInPoints = 11 // a restore turns the segments of records that were removed for good into garbage
 	TableLocations   = 11 // the metadata records where the managed tables of each topic are
-	Columns          = 12 // chunks of remote segments can be stored in columns
 	LevelGuard       = 12 // the state database has a key that a single node of an older release rejects
-	Journal          = 12 // log directories have a journal, and brokers without a rack are one failure domain
+	Journal          = 12 // brokers without a rack are one failure domain
 )

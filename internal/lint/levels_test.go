@@ -8,11 +8,12 @@ import (
 	"testing"
 )
 
-// levelReaders are the files that may ask about a feature level up to 11. They read what an older release has stored.
+// levelReaders are the files that may ask about a feature level up to 12. They read what an older release has stored.
 var levelReaders = []string{
 	// The state machine replays old Raft entries with their original results.
 	"metastore/brokers.go", "metastore/ceiling.go", "metastore/deleted.go", "metastore/erasure.go",
-	"metastore/hidden.go", "metastore/recover_topic.go", "metastore/restore.go", "metastore/rules.go",
+	"metastore/hidden.go", "metastore/image/failuredomain.go", "metastore/recover_topic.go", "metastore/restore.go",
+	"metastore/rules.go",
 	// These know what an old checkpoint lacks.
 	"tiering/checkpoint/election.go", "tiering/checkpoint/undo.go", "tiering/restore/ceiling.go",
 	"tiering/restore/continue.go", "tiering/restore/plan.go", "tiering/restore/rewind.go",
@@ -21,7 +22,7 @@ var levelReaders = []string{
 	"node/restore/recover_offsets.go", "node/upgrade/migrate.go",
 }
 
-// A node serves only at level 11 or above, so any other use of these levels is a branch that never runs.
+// A node serves only at level 12 or above, so any other use of these levels is a branch that never runs.
 func TestOnlyReadersOfStoredDataNameOldFeatureLevels(t *testing.T) {
 	t.Chdir(root)
 	files := sourceFiles(t)
@@ -36,7 +37,7 @@ func TestOnlyReadersOfStoredDataNameOldFeatureLevels(t *testing.T) {
 				return true
 			}
 			if !slices.Contains(levelReaders, file.name) {
-				t.Errorf("%s: %s: every node serves at level 11 or above, so delete the check", file.at(selector),
+				t.Errorf("%s: %s: every node serves at level 12 or above, so delete the check", file.at(selector),
 					types.ExprString(selector))
 			}
 			idle = slices.DeleteFunc(idle, func(name string) bool { return name == file.name })
@@ -48,7 +49,7 @@ func TestOnlyReadersOfStoredDataNameOldFeatureLevels(t *testing.T) {
 	}
 }
 
-// oldLevels returns the qualified names of the constants for levels up to 11.
+// oldLevels returns the qualified names of the constants for levels up to 12.
 func oldLevels(t *testing.T, files []*sourceFile) map[string]bool {
 	t.Helper()
 	const stored = "internal/feature/stored.go"
@@ -56,7 +57,7 @@ func oldLevels(t *testing.T, files []*sourceFile) map[string]bool {
 	if at < 0 {
 		t.Fatal(stored, "is missing")
 	}
-	names := map[string]bool{"command.Level11": true}
+	names := map[string]bool{}
 	ast.Inspect(files[at].syntax, func(node ast.Node) bool {
 		if spec, ok := node.(*ast.ValueSpec); ok {
 			names["feature."+spec.Names[0].Name] = true

@@ -181,7 +181,9 @@ func (r *restoration) checkTarget(img *image.Image) error {
 }
 
 // level returns the feature level that the restored topics need.
-func (r *restoration) level() int16 { return min(r.plan.FeatureLevel(), knownLevel(r.files.Features)) }
+func (r *restoration) level() int16 {
+	return min(r.plan.Checkpoint.FeatureLevel, knownLevel(r.files.Features))
+}
 
 // checkLevel returns an error if an existing node is below the level of the old cluster, whose objects, settings and
 // erasures may have formats that the node's level excludes. It must run before the restore marks the node, which cannot

@@ -26,7 +26,7 @@ import (
 const session = 9 * time.Second
 
 // A release is simulated by the highest level that its store reports. Only this one runs the upgrade. Older ones stop
-// at a command of level 11.
+// at a command of level 12.
 const (
 	older    = feature.Lowest - 1
 	previous = feature.Lowest
@@ -62,13 +62,13 @@ func (h hook) Handle(_ context.Context, r slog.Record) error { h(r); return nil 
 func (h hook) WithAttrs([]slog.Attr) slog.Handler            { return h }
 func (h hook) WithGroup(string) slog.Handler                 { return h }
 
-// applyAsOlder calls end when the store applies a command that releases before 0.7 lack.
+// applyAsOlder calls end when the store applies a command that releases before 0.8 lack.
 func (n *node) applyAsOlder(end func()) hook {
 	return func(r slog.Record) {
 		r.Attrs(func(attr slog.Attr) bool {
 			applied, _ := attr.Value.Any().(metastore.AppliedCommand)
 			switch cmd := applied.Command.(type) {
-			case command.Inherit, command.ForgetPredecessor:
+			case command.SaveOutcome, command.RaiseCeiling:
 				n.ended.Store(true)
 				end()
 			case command.SetFeatureLevel:

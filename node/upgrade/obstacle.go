@@ -24,13 +24,12 @@ func obstacle(img *image.Image, nodes metastore.Releases, session time.Duration)
 	case leads:
 		cause = fmt.Sprintf("this node raises it after %v without contact from a release before 0.8", session)
 	case len(nodes.Stale) > 0:
-		cause = fmt.Sprintf("node %d leads the metadata quorum with an earlier release, and %s registered with a release "+
-			"before 0.8: stop all nodes and start them with this release, or first run 0.8 on all nodes, including this one",
+		cause = fmt.Sprintf("node %d leads the metadata quorum with release 0.8, and %s registered with a release before "+
+			"0.8: stop all nodes and start them with this release, or first run 0.8 on all nodes, including this one",
 			nodes.Leader, subject(nodes.Stale, "is", "are"))
 	case nodes.OlderLeader:
-		cause = fmt.Sprintf("node %d leads the metadata quorum with an earlier release: stop all nodes and start them with "+
-			"this release; or, if it runs 0.8, %srun `%s`",
-			nodes.Leader, pausedAdvice(img), command.RaiseCommand(feature.Lowest))
+		cause = fmt.Sprintf("node %d leads the metadata quorum with release 0.8: run `%s`, or stop all nodes and start "+
+			"them with this release", nodes.Leader, command.RaiseCommand(feature.Lowest))
 	default:
 		cause = "the leader of the metadata quorum raises it once no release before 0.8 runs; see the leader's log"
 	}
@@ -44,17 +43,4 @@ func subject(nodes []kafka.BrokerID, singular, plural string) string {
 		return fmt.Sprintf("node %d %s", nodes[0], singular)
 	}
 	return "nodes " + strings.ReplaceAll(strings.Trim(fmt.Sprint(nodes), "[]"), " ", ", ") + " " + plural
-}
-
-// pausedAdvice returns the manual form of the migrations, which a leader of release 0.8 does not run.
-func pausedAdvice(img *image.Image) string {
-	var topics []string
-	for _, cmd := range migrations(img) {
-		topics = append(topics, cmd.Name)
-	}
-	if len(topics) == 0 {
-		return ""
-	}
-	return "set retention.ms and retention.bytes to -1 and local.retention.* to -2 to keep the records of the paused " +
-		"topics with partitions that never uploaded (" + strings.Join(topics, ", ") + "), then "
 }

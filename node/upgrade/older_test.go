@@ -1,6 +1,7 @@
 package upgrade
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -48,8 +49,8 @@ func TestALeaderThatWasFrozenListensForAnotherSession(t *testing.T) {
 	})
 }
 
-// A dedicated controller of 0.7 offers its firn.initial.version, so its greeting may equal that of an older release.
-func TestAnUnregisteredLeaderIsNotCalledOlderThanThePreviousRelease(t *testing.T) {
+// A dedicated controller has no registration, so only its greeting shows its release.
+func TestTheAdviceDependsOnTheReleaseOfAnUnregisteredLeader(t *testing.T) {
 	inCluster(t, older, voters(4), func(c *cluster) {
 		c.stop(4)
 		for _, id := range voters(4) {
@@ -59,14 +60,14 @@ func TestAnUnregisteredLeaderIsNotCalledOlderThanThePreviousRelease(t *testing.T
 		}
 		c.start(this, 4)
 		time.Sleep(time.Minute)
-		c.expectWaiting(4, "with an earlier release", "if it runs 0.7", command.RaiseCommand(feature.Lowest))
-		if reason := c.nodes[4].Waits(); strings.Contains(reason, "before 0.7") {
-			c.Errorf("node 4 says: %s", reason)
-		}
+		c.expectWaiting(4, fmt.Sprintf("node %d runs a release before 0.8", c.leader(4)))
+		c.start(previous, voters()...)
+		time.Sleep(time.Minute)
+		c.expectWaiting(4, "with release 0.8", command.RaiseCommand(feature.Lowest))
 	})
 }
 
-// A leader of release 0.7 refuses the raise while any stored registration lacks the level, and a waiting node cannot
+// A leader of release 0.8 refuses the raise while any stored registration lacks the level, and a waiting node cannot
 // renew its own.
 func TestANodeThatIsRegisteredWithAnOlderReleaseDoesNotAdviseTheRaise(t *testing.T) {
 	inCluster(t, older, voters(), func(c *cluster) {
@@ -79,7 +80,7 @@ func TestANodeThatIsRegisteredWithAnOlderReleaseDoesNotAdviseTheRaise(t *testing
 		time.Sleep(session)
 		c.start(this, 3)
 		time.Sleep(time.Minute)
-		c.expectWaiting(3, "node 3 is registered with a release before 0.7", "first run 0.7 on all nodes")
+		c.expectWaiting(3, "node 3 is registered with a release before 0.8", "first run 0.8 on all nodes")
 		if reason := c.nodes[3].Waits(); strings.Contains(reason, command.RaiseCommand(feature.Lowest)) {
 			c.Errorf("node 3 advises a command that the leader refuses: %s", reason)
 		}

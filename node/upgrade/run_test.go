@@ -54,7 +54,7 @@ func TestANodeBesideOlderVotersNamesThemAndTheOlderReleaseCanReturn(t *testing.T
 		before := c.nodes[2].Image().Index
 		c.propose(2, command.RequestDigests{}) // which only the older nodes respond to
 		time.Sleep(time.Minute)
-		c.expectWaiting(1, "feature level 10", "nodes 2, 3 run a release before 0.7")
+		c.expectWaiting(1, "feature level 11", "nodes 2, 3 run a release before 0.8")
 		if entries := c.nodes[2].Image().Index - before; entries != 3 {
 			c.Errorf("the log has %d new entries, want the request and two responses", entries)
 		}
@@ -80,7 +80,7 @@ func TestALeaderYieldsToAnOlderVoter(t *testing.T) {
 		if leader := c.leader(1); leader != 3 {
 			c.Errorf("node %d leads", leader)
 		}
-		c.expectWaiting(1, "release before 0.7")
+		c.expectWaiting(1, "release before 0.8")
 		c.start(this, 3)
 		time.Sleep(2 * session)
 		c.expectUpgraded(1, 2, 3)
@@ -92,7 +92,7 @@ func TestVotersWaitForAnOlderBrokerAndCommitNothingForIt(t *testing.T) {
 		c.start(this, 1, 2, 3)
 		time.Sleep(time.Minute)
 		leader := c.leader(1)
-		c.expectWaiting(leader, "node 4 runs a release before 0.7")
+		c.expectWaiting(leader, "node 4 runs a release before 0.8")
 		before := c.nodes[leader].Image().Index
 		for _, id := range voters(4) {
 			_, err := c.nodes[id].Propose(c.Context(), command.SetNextProducerID{AtLeast: 1})
@@ -123,8 +123,7 @@ func TestHeartbeatsWithoutAReportDelayTheUpgrade(t *testing.T) {
 }
 
 func TestUnderALeaderOfThePreviousReleaseTheOperatorRaisesTheLevel(t *testing.T) {
-	inCluster(t, 1, voters(), func(c *cluster) {
-		c.createPaused()
+	inCluster(t, older, voters(), func(c *cluster) {
 		for _, id := range voters() {
 			broker, _ := c.nodes[1].Image().Broker(id)
 			c.propose(1, command.AdmitBroker{ID: id, Replaces: broker.Epoch, Features: featuresOf(previous)})
@@ -135,7 +134,7 @@ func TestUnderALeaderOfThePreviousReleaseTheOperatorRaisesTheLevel(t *testing.T)
 		waiting := leader%3 + 1
 		c.start(this, waiting)
 		time.Sleep(time.Minute)
-		c.expectWaiting(waiting, fmt.Sprintf("node %d leads", leader), "never uploaded (paused)", command.RaiseCommand(feature.Lowest))
+		c.expectWaiting(waiting, fmt.Sprintf("node %d leads", leader), command.RaiseCommand(feature.Lowest))
 		c.propose(leader, command.SetFeatureLevel{Name: feature.Name, Level: feature.Lowest})
 		time.Sleep(time.Second)
 		c.expectUpgraded(waiting)

@@ -33,8 +33,6 @@ type Forward struct {
 	Last  *segment.Tail // the tail of the last entry; nil if there are no entries
 	// CompactedEnd is the highest segment.Tail.CompactedEnd of the entries.
 	CompactedEnd int64
-	// HasColumns is true if segment.Tail.HasColumns is set for any of the entries.
-	HasColumns bool
 	// Damaged lists the objects whose tails are unreadable. Other objects may cover the same offsets.
 	Damaged []Unreadable
 	// Listed is the highest end offset of any segment beyond the edge, even after a gap, or 0.
@@ -241,7 +239,7 @@ func (f *Forward) accept(ctx context.Context, bucket objectstore.Bucket, edge Ed
 		}
 		f.Entries = append(f.Entries, tail.Entry())
 		f.Start, f.Last = max(f.Start, tail.LogStartOffset), tail
-		f.CompactedEnd, f.HasColumns = max(f.CompactedEnd, tail.CompactedEnd), f.HasColumns || tail.HasColumns
+		f.CompactedEnd = max(f.CompactedEnd, tail.CompactedEnd)
 		return nil
 	}
 	return nil

@@ -186,7 +186,7 @@ func (p *Partition) take(forward *checkpoint.Forward, origin int) {
 		p.Items = append(p.Items[:len(p.Items):len(p.Items)], entry.WithOrigin(origin))
 		p.Segments, p.Bytes = p.Segments+1, p.Bytes+entry.ObjectBytes
 	}
-	p.Found, p.End, p.foundColumns = len(entries), forward.Last.EndOffset, forward.HasColumns
+	p.Found, p.End = len(entries), forward.Last.EndOffset
 	p.Version += int64(p.Found)
 }
 

@@ -96,17 +96,6 @@ type Plan struct {
 	earlierVerdict verdict.Verdict // see repeatVerdict
 }
 
-// FeatureLevel returns the level whose formats the plan may contain. It is that of the checkpoint, unless newer
-// segments show that the level was raised afterwards.
-func (p *Plan) FeatureLevel() int16 {
-	for topic := range p.allTopics() {
-		if slices.ContainsFunc(topic.Partitions, func(one Partition) bool { return one.foundColumns }) {
-			return max(p.Checkpoint.FeatureLevel, feature.Columns)
-		}
-	}
-	return p.Checkpoint.FeatureLevel
-}
-
 // Topic is a topic as it would be restored.
 type Topic struct {
 	ID         kafka.TopicID
@@ -166,7 +155,6 @@ type Partition struct {
 	// compactionUnknown is true if an object that may have a higher CompactedEnd is unreadable.
 	compactionUnknown bool
 	forgetsProducers  bool // see Plan.AddToCluster
-	foundColumns      bool // true if a segment that is newer than the checkpoint has chunks in columns
 
 	skipped  Range // offsets below Start that a rebuilt manifest lacks, and that are not known to be deleted
 	defects  []defect

@@ -832,7 +832,6 @@ export type Packing = {
   silent: number[];
 };
 export const PathPins = "/api/v1/pins";
-export const ReadsAllFormats = "?formats=packed,hidden,attached";
 
 export type PinRequest = {
   topic: string;

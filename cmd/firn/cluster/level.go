@@ -33,7 +33,7 @@ func levelCommand() *cobra.Command {
 		Long: "Show the feature level (firn.version), and the highest level that each running broker supports.\n\n" +
 			"Raise it after you have upgraded all nodes. It can never be lowered, so releases that do not support\n" +
 			"the new level can no longer run in the cluster.",
-		Example: "  firn cluster feature-level\n  firn cluster feature-level --raise 12",
+		Example: "  firn cluster feature-level\n  firn cluster feature-level --raise 13",
 		Args:    cli.Takes(cobra.NoArgs),
 	}
 	brokers := cli.AddBrokerFlag(cmd)

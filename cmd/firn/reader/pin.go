@@ -53,7 +53,7 @@ func (p *Pin) Take(ctx context.Context, request view.PinRequest) error {
 	}
 	// Wait for the response even after an interrupt, because releasing the pin needs its id.
 	held := &view.Pin{}
-	if err := server.Send(context.WithoutCancel(ctx), view.PathPins+view.ReadsAllFormats, request, held); err != nil {
+	if err := server.Send(context.WithoutCancel(ctx), view.PathPins, request, held); err != nil {
 		return err
 	}
 	p.Held = held
