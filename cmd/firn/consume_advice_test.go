@@ -21,7 +21,7 @@ func TestReadersShowOnlyCommittedRecordsAndNameAnOpenTransaction(t *testing.T) {
 	r.batch(r.plain, windowEpoch+3)
 	r.must(httpapi.Client{Address: r.http}.Ask(t.Context(), http.MethodPost, view.PathHistory+"/t/seal", nil, &view.Done{}))
 	bucket := " --from-bucket --http " + r.http
-	r.await("the upload", func() bool { return firn(t, "", r.args("consume t -f %k"+bucket)...).out == "124" })
+	waitRemote(t, r.http, "t", 6)
 	r.must(r.transactional.BeginTransaction())
 	r.batch(r.transactional, windowEpoch+4) // offset 6
 	r.batch(r.plain, windowEpoch+5)

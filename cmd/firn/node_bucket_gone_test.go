@@ -34,7 +34,7 @@ func testBucketGone(t *testing.T, s bucketShell) {
 	}()
 	want := "partition 1 from offset 0: object " + strings.TrimPrefix(object, s.folder+"/") + " is missing"
 	for _, read := range []func(*testing.T, string) outcome{s.fromBucket, s.withoutBroker} {
-		got := read(t, "history -f %p:%o,")
+		got := read(t, "history -f %p:%o, -o :24")
 		if got.status != cli.ExitFailed || !strings.Contains(got.err, want) ||
 			!strings.HasSuffix(got.err, "remaining ranges: -p 1 -o 0:24\n") || !strings.HasSuffix(got.out, "0:18,") {
 			t.Errorf("status %d, error %q, printed %q", got.status, got.err, got.out)
@@ -65,7 +65,7 @@ func testBucketSkipped(t *testing.T, s bucketShell) {
 	}
 	got := s.fromBucket(t, "history -p 0 -f %o, --resume "+file)
 	if want := "history partition 0: offsets 2 to 9 were deleted: they are below the log start offset\n"; got.status != 0 ||
-		!strings.Contains(got.err, want) || got.out != "10,16,17,18," {
+		!strings.Contains(got.err, want) || got.out != "10,16,17,18,24,25,26," {
 		t.Errorf("status %d, error %q, printed %q", got.status, got.err, got.out)
 	}
 	if got := s.fromBucket(t, "history -p 0 -o 3:17 -f %o,"); got.out != "10,16," || !strings.Contains(got.err, "offset 3 has been deleted") {

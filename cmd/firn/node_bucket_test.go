@@ -26,10 +26,11 @@ type bucketShell struct {
 
 func (s bucketShell) store() string { return "file://" + s.folder }
 
-// fromBucket runs consume over the bucket, with the broker asked once.
+// fromBucket runs consume over the bucket, and over the broker for the rest.
 func (s bucketShell) fromBucket(t *testing.T, line string) outcome {
 	t.Helper()
-	return firn(t, "", append([]string{"consume", "--http", s.http, "--from-bucket=" + s.store()}, strings.Fields(line)...)...)
+	return firn(t, "", append([]string{"consume", "-b", s.broker, "--http", s.http, "--from-bucket=" + s.store()},
+		strings.Fields(line)...)...)
 }
 
 // withoutBroker runs it with nobody asked.
@@ -39,8 +40,9 @@ func (s bucketShell) withoutBroker(t *testing.T, line string) outcome {
 }
 
 const (
-	// historyEnd is where the history of each partition of topic "history" ends in the bucket. Its log ends at 32.
-	historyEnd = 24
+	// historyEnd is where the history of each partition of topic "history" ends in the bucket.
+	historyEnd    = 24
+	historyLogEnd = 32
 	// historyBegin is the time of the first record: past the markers' times, which are now, so that only rounds roll.
 	historyBegin = 4_000_000_000_000
 	roundMs      = 3_600_000
@@ -122,6 +124,12 @@ func testBucketEquals(t *testing.T, s bucketShell) {
 		for partition := range 2 {
 			want.WriteString(s.ok(t, "", fmt.Sprintf("consume history -p %d -o :%d%s", partition, historyEnd, flags)))
 		}
+		whole := s.fromBucket(t, "history"+flags)
+		if all := s.ok(t, "", "consume history"+flags); sortedLines(renumbered(whole.out)+"\n") != sortedLines(renumbered(all)+"\n") ||
+			whole.status != 0 || whole.err != "" {
+			t.Errorf("%s: status %d, error %q, printed\n%s\nwant\n%s", flags, whole.status, whole.err, whole.out, all)
+		}
+		flags += fmt.Sprint(" -o :", historyEnd, " -b ", s.broker)
 		got := s.fromBucket(t, "history"+flags)
 		if got.status != 0 || renumbered(got.out) != renumbered(want.String()) || got.out == "" {
 			t.Errorf("%s: status %d, error %q, printed\n%s\nwant\n%s", flags, got.status, got.err, got.out, want.String())
@@ -153,30 +161,21 @@ func renumbered(lines string) string {
 func testBucketRanges(t *testing.T, s bucketShell) {
 	at := func(round, ms int64) string { return cli.Decimal(historyBegin + round*roundMs + ms) }
 	for _, offsets := range []string{
-		"start:20", "5:10", "+3:20", "3:+2", "7:8", "20:10000", "11:11", "47", "end",
+		"start:20", "5:10", "+3:20", "3:+2", "7:8", "20:10000", "11:11", "47", "end", "26:30", ":-2", "-5",
 		"@" + at(1, 0) + ":@" + at(2, 0), "@" + at(1, 0) + ":1h", "@:" + at(1, 2), "@" + at(0, 2) + ":" + at(2, 1),
-		"@1000:" + at(1, 0), "@" + at(2, 0),
+		"@1000:" + at(1, 0), "@" + at(2, 0), "@" + at(3, 1),
 	} {
 		offsets = strings.ReplaceAll(offsets, ":@", ":")
-		want := ""
-		for line := range strings.Lines(s.ok(t, "", "consume history -p 1 -f %o:%v\\n -o "+offsets)) {
-			var offset int
-			if _, err := fmt.Sscanf(line, "%d:", &offset); err != nil {
-				t.Fatal(err)
-			}
-			if offset < historyEnd {
-				want += line
-			}
-		}
+		want := s.ok(t, "", "consume history -p 1 -f %o:%v\\n -o "+offsets)
 		got := s.fromBucket(t, "history -p 1 -f %o:%v\\n -o "+offsets)
 		if got.status != 0 || got.out != want {
 			t.Errorf("-o %s: status %d, error %q, printed\n%s\nwant\n%s", offsets, got.status, got.err, got.out, want)
 		}
 	}
-	if got := s.fromBucket(t, "history -p 1 -o -5 --isolation read_uncommitted -f %o,"); got.out != "17,18,20,21,22," {
+	if got := s.withoutBroker(t, "history -p 1 -o -5 --isolation read_uncommitted -f %o,"); got.out != "17,18,20,21,22," {
 		t.Errorf("the last five records are %q; %q", got.out, got.err)
 	}
-	if got := s.fromBucket(t, "history -p 1 -o -4 -f %o,"); got.out != "10,16,17,18," {
+	if got := s.withoutBroker(t, "history -p 1 -o -4 -f %o,"); got.out != "10,16,17,18," {
 		t.Errorf("the last four committed records are %q; %q", got.out, got.err)
 	}
 }
@@ -197,7 +196,7 @@ func testBucketOldTimes(t *testing.T, s bucketShell) {
 func testBucketPrinting(t *testing.T, s bucketShell) {
 	for line, want := range map[string]string{
 		"-n 4 -f %p:%o,":                                 "0:0,0:1,0:2,0:8,",
-		"-p 1 -f %o, --filter-key ^k2$":                  "2,10,18,",
+		"-p 1 -f %o, --filter-key ^k2$":                  "2,10,18,26,",
 		"-p 1 -f %o, --filter-value committed.true -n 2": "0,2,",
 		"-p 0 -o 1:3 -Z -f %v|":                          "NULL|round 0 record 2 committed true " + strings.Repeat("x", 200) + "|",
 		"-p 1 -o 22:24 --isolation read_uncommitted --print-control-records -f %o,": "22,23,",
@@ -208,39 +207,12 @@ func testBucketPrinting(t *testing.T, s bucketShell) {
 	}
 }
 
-func testBucketMissing(t *testing.T, s bucketShell) {
-	const inexact = "firn: -o @FROM:TO stops at the first record at or after TO, and misses later arrivals: " +
-		"--since and --until select exactly\n"
-	missing := func(from, to int64) string {
-		return fmt.Sprintf("firn: history partition 1: offsets %d to %d were not read: they have not been uploaded to the "+
-			"bucket yet\n", from, to)
-	}
-	for line, want := range map[string]string{
-		"":                      missing(24, 31),
-		"-o :24":                "",
-		"-o :26":                missing(24, 25),
-		"-o :+99":               missing(24, 31),
-		"-o 26:99":              "firn: history partition 1: offset 26 is not in the bucket yet, which ends at 24\n" + missing(26, 31),
-		"-o end":                "",
-		"-o -3":                 missing(24, 31),
-		"-n 2":                  "",
-		"-o @:5000000000000":    inexact + missing(24, 31),
-		"-o @:4000000000000":    inexact,
-		"-o 0:3 --no-progress ": "",
-	} {
-		got := s.fromBucket(t, "history -p 1 --print-control-records --isolation read_uncommitted "+line)
-		if got.status != 0 || got.err != want {
-			t.Errorf("%q: status %d, said %q, want %q", line, got.status, got.err, want)
-		}
-	}
-}
-
 func testBucketWithoutBroker(t *testing.T, s bucketShell) {
 	cluster := ""
 	for _, entry := range s.entries(t, "") {
 		cluster = entry
 	}
-	want := s.fromBucket(t, "history -f json").out
+	want := s.fromBucket(t, fmt.Sprint("history -f json -o :", historyEnd)).out
 	for _, flags := range []string{"", " --cluster " + cluster} {
 		got := s.withoutBroker(t, "history -f json"+flags)
 		if got.status != 0 || got.out != want || !strings.Contains(got.err, "only the grace period") ||
@@ -269,7 +241,7 @@ func testBucketResume(t *testing.T, s bucketShell) {
 	whole := s.fromBucket(t, "history -f json").out
 	file := filepath.Join(t.TempDir(), "marks.json")
 	var printed strings.Builder
-	for _, flags := range []string{" -n 5", " -n 1", " -p 1 -n 4", "", "", " -p 0"} {
+	for _, flags := range []string{" -n 5", " -n 1", " -p 1 -n 4", " -p 1 -n 6", "", "", " -p 0"} {
 		got := s.fromBucket(t, "history -f json --resume "+file+flags)
 		if got.status != 0 {
 			t.Fatalf("%q: status %d, error %q", flags, got.status, got.err)
@@ -289,7 +261,7 @@ func testBucketResume(t *testing.T, s bucketShell) {
 		Next    map[int32]int64 `json:"next"`
 	}
 	if err := json.Unmarshal(data, &marks); err != nil || marks.Topic != "history" || len(marks.Next) != 2 ||
-		marks.Next[0] != historyEnd || marks.Next[1] != historyEnd {
+		marks.Next[0] != historyLogEnd || marks.Next[1] != historyLogEnd {
 		t.Errorf("the file says %s, %v", data, err)
 	}
 	other := strings.Replace(string(data), marks.TopicID[:4], "AAAA", 1)
@@ -348,12 +320,12 @@ func testBucketInterrupt(t *testing.T, s bucketShell) {
 		}
 		file := filepath.Join(t.TempDir(), "marks.json")
 		status := run(ctx, []string{"consume", "history", "-f", "json", "--from-bucket=" + s.store(), "--http", s.http,
-			"--resume", file}, streams{in: strings.NewReader(""), out: out, err: errs})
+			"-b", s.broker, "--resume", file}, streams{in: strings.NewReader(""), out: out, err: errs})
 		if status != cli.ExitFailed || !strings.Contains(errs.String(), want) {
 			t.Errorf("%s: status %d, error %q", name, status, errs)
 		}
 		rest := s.fromBucket(t, "history -f json --resume "+file)
-		if rest.status != 0 || out.String()+rest.out != whole || out.Len() == 0 || rest.out == "" {
+		if rest.status != 0 || sortedLines(out.String()+rest.out) != sortedLines(whole) || out.Len() == 0 || rest.out == "" {
 			t.Errorf("%s: status %d, error %q, printed\n%s\nand then\n%s", name, rest.status, rest.err, out, rest.out)
 		}
 	}
@@ -394,7 +366,7 @@ func testBucketFailures(t *testing.T, s bucketShell) {
 	} {
 		args := append([]string{"consume"}, strings.Fields(test.line)...)
 		if test.status == cli.ExitFailed && !strings.Contains(test.line, "--no-broker") {
-			args = append(args, "--http", s.http)
+			args = append(args, "--http", s.http, "-b", s.broker)
 		}
 		got := firn(t, "", args...)
 		said := strings.Split(strings.TrimSpace(got.err), "\n")

@@ -19,7 +19,8 @@ func TestWindowSelectsWhatAFullScanDoes(t *testing.T) {
 	r, random := restoredWindowRig(t, "unbounded-disorder"), rand.New(rand.NewPCG(7, 9))
 	oldEnd := r.offset(r.admin.ListEndOffsets(t.Context(), "t"))
 	r.disorder(random, 15, 45)
-	remoteEnd, bounded := r.evict(), 0
+	r.evict()
+	bounded := 0
 	for file, tail := range r.tails() {
 		if tail.TimeBounds.Min.Known {
 			if bounded++; tail.BaseOffset < oldEnd {
@@ -33,13 +34,13 @@ func TestWindowSelectsWhatAFullScanDoes(t *testing.T) {
 	r.disorder(random, 45, 50)
 	check := func(windows int) int {
 		all := r.consume("")
-		r.checkWindow(all, remoteEnd, math.MinInt64, windowEpoch+3*hourMs, "")
-		r.checkWindow(all, remoteEnd, -30*hourMs, hourMs, "")
-		r.checkWindow(all, remoteEnd, windowEpoch+40*hourMs, math.MaxInt64, "")
+		r.checkWindow(all, math.MinInt64, windowEpoch+3*hourMs, "")
+		r.checkWindow(all, -30*hourMs, hourMs, "")
+		r.checkWindow(all, windowEpoch+40*hourMs, math.MaxInt64, "")
 		for range windows { // each starts at a record, or ends at or just after one
 			at, length := all[random.IntN(len(all))].Timestamp+random.Int64N(2), 1+random.Int64N(4*hourMs)
 			since := at - length*random.Int64N(2)
-			r.checkWindow(all, remoteEnd, since, since+length, "")
+			r.checkWindow(all, since, since+length, "")
 		}
 		return len(all)
 	}
@@ -65,20 +66,20 @@ func TestWindowOfAnHourNeedsOnlyTheSegmentsThatOverlapIt(t *testing.T) {
 			} else {
 				r = restoredWindowRig(t, "unbounded-year")
 			}
-			remoteEnd, want := r.evict(), 1
+			r.evict()
+			want := 1
 			if lateness == "" {
 				r.batch(r.plain, since+2)
 				want = 3
 			}
 			all, deleted := r.consume("--meta-only --from-bucket --http "+r.http), 0
-			all = append(all, r.consume(fmt.Sprint("-o ", all[len(all)-1].Offset+1))...)
 			for file, tail := range r.tails() {
 				if entry := tail.Entry(); entry.MaxTimestamp < since || entry.MinTimestamp >= since+hourMs {
 					r.must(os.Remove(file))
 					deleted++
 				}
 			}
-			if got := r.checkWindow(all, remoteEnd, since, since+hourMs, lateness); got != want || deleted < 71 {
+			if got := r.checkWindow(all, since, since+hourMs, lateness); got != want || deleted < 71 {
 				t.Errorf("selected %d records without %d segments, want %d", got, deleted, want)
 			}
 		})

@@ -178,7 +178,7 @@ func (r *windowRig) search(query string) (found []stamped) {
 }
 
 // checkWindow compares what every reader selects with a full scan. An extreme time stands for an open side.
-func (r *windowRig) checkWindow(all []stamped, remoteEnd, since, until int64, lateness string) (selected int) {
+func (r *windowRig) checkWindow(all []stamped, since, until int64, lateness string) (selected int) {
 	flags, query := "", "isolation=read_committed&max_lateness="+lateness
 	for name, ms := range map[string]int64{"since": since, "until": until} {
 		if text := time.UnixMilli(ms).UTC().Format(time.RFC3339Nano); ms != math.MinInt64 && ms != math.MaxInt64 {
@@ -193,9 +193,8 @@ func (r *windowRig) checkWindow(all []stamped, remoteEnd, since, until int64, la
 	})
 	backwards := r.search(query)
 	slices.Reverse(backwards)
-	inBucket := r.consume(fmt.Sprint("--from-bucket --http ", r.http, " -o :", remoteEnd, flags))
 	for reader, got := range map[string][]stamped{
-		"consume": r.consume(flags), "consume --from-bucket": append(inBucket, r.consume(fmt.Sprint("-o ", remoteEnd, flags))...),
+		"consume": r.consume(flags), "consume --from-bucket": r.consume("--from-bucket --http " + r.http + flags),
 		"search": r.search("start=oldest&" + query), "search backwards": backwards,
 		"download": decodeLines[stamped](r, r.get("/t/download?"+query)),
 	} {

@@ -33,7 +33,7 @@ func TestABulkReadOutlivesItsBroker(t *testing.T) {
 	want := node.CLI("consume", "events", "-o", fmt.Sprintf(":%d", end), "-f", "json").Output(t)
 	load.client.Close()
 
-	cmd, stderr, out := bulkRead(t, s3, store, node.HTTP)
+	cmd, stderr, out := bulkRead(t, s3, store, node, end)
 	_ = firstLine(t, out, stderr)
 	if err := out.Close(); err != nil { // as `| head` does
 		t.Fatal(err)
@@ -45,7 +45,7 @@ func TestABulkReadOutlivesItsBroker(t *testing.T) {
 		t.Errorf("an output that nobody reads has left the pins %s", pins)
 	}
 
-	cmd, stderr, out = bulkRead(t, s3, store, node.HTTP)
+	cmd, stderr, out = bulkRead(t, s3, store, node, end)
 	first := firstLine(t, out, stderr)
 	node.Kill()
 	rest, err := io.ReadAll(out)
@@ -55,8 +55,7 @@ func TestABulkReadOutlivesItsBroker(t *testing.T) {
 	if got := first + string(rest); err != nil || got != want {
 		t.Errorf("%d bytes instead of %d, %v", len(got), len(want), err)
 	}
-	if said := stderr.String(); !strings.Contains(said, "keeps the objects until the lease expires") ||
-		strings.Count(want, "\n") < int(load.acked.Load()) && !strings.Contains(said, "not been uploaded") {
+	if said := stderr.String(); !strings.Contains(said, "keeps the objects until the lease expires") {
 		t.Errorf("said %q", said)
 	}
 
@@ -80,11 +79,12 @@ func testWithoutBroker(t *testing.T, s3 *S3, store, want string, end int64) {
 
 // bulkRead begins to read topic "events" from the bucket. It goes on as far as its output is read: that is more than a
 // pipe takes.
-func bulkRead(t *testing.T, s3 *S3, store, broker string) (*exec.Cmd, *bytes.Buffer, io.ReadCloser) {
+func bulkRead(t *testing.T, s3 *S3, store string, node *Node, end int64) (*exec.Cmd, *bytes.Buffer, io.ReadCloser) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	t.Cleanup(cancel)
-	cmd := exec.CommandContext(ctx, Firn(t), "consume", "events", "-f", "json", "--from-bucket", store, "--http", broker)
+	cmd := exec.CommandContext(ctx, Firn(t), "consume", "events", "-f", "json", "--from-bucket", store,
+		"--http", node.HTTP, "-b", node.Kafka, "-o", fmt.Sprintf(":%d", end))
 	cmd.Env = append(append(os.Environ(), "FIRN_PROFILE=none"), s3.Environment()...)
 	stderr := &bytes.Buffer{}
 	cmd.Stderr = stderr

@@ -42,7 +42,7 @@ func BenchmarkErasure(b *testing.B) {
 			})
 			started := time.Now()
 			Command{Path: Firn(b), Env: s3.Environment(), Args: []string{
-				"consume", "t", "-f", `%o\n`, "--from-bucket", store, "--http", node.HTTP,
+				"consume", "t", "-f", `%o\n`, "--from-bucket", store, "--http", node.HTTP, "-b", node.Kafka,
 			}}.Output(b)
 			bulk := time.Since(started)
 

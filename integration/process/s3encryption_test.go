@@ -93,7 +93,7 @@ func TestEachUserOfTheBucketBringsTheKeyOfSSEC(t *testing.T) {
 		}
 	}
 	read("-b", node.Kafka)
-	read("--http", node.HTTP, "--from-bucket")
+	read("-b", node.Kafka, "--http", node.HTTP, "--from-bucket")
 	firn("log", "verify", store)
 	firn("export", "events", "-b", node.Kafka, "--http", node.HTTP, "--from-bucket", "--scratch", t.TempDir(),
 		"--to", strings.Replace(store, "first", "table", 1))

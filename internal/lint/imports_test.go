@@ -320,7 +320,7 @@ var imports = []importRow{
 	{
 		packages: "cmd/firn/reader",
 		may: "cmd/firn/cli cmd/firn/httpapi admin/view broker/record/... metastore/command table/source " +
-			"tiering/checkpoint tiering/bulk tiering/objectstore tiering/objectstore/open",
+			"tiering/backup tiering/checkpoint tiering/bulk tiering/objectstore tiering/objectstore/open",
 		never: pebbleAndRaft + " " + buckets,
 	},
 	{packages: "cmd/firn/scan", may: "broker/record/... table/source table/spill"},

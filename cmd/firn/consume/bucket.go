@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"os/signal"
 	"slices"
@@ -35,7 +34,7 @@ func (b *bucketFlags) addFlags(cmd *cobra.Command) {
 		"read from the object store at this `URL`, as in firn.object.store (without a URL: the broker's store)")
 	flags.Lookup("from-bucket").NoOptDefVal = reader.StoreOfBroker
 	flags.BoolVar(&b.noBroker, "no-broker", false,
-		"from-bucket: do not contact a broker; read the latest checkpoint and the objects uploaded since")
+		"from-bucket: do not contact a broker; read only uploaded records, and exit with 3 if the backup has more")
 	flags.StringVar(&b.cluster, "cluster", "",
 		"no-broker: cluster `ID`, as in the bucket's keys (default the only cluster that no restore has taken over)")
 	flags.DurationVar(&b.lease, "lease", reader.DefaultPinLease,
@@ -98,8 +97,8 @@ func catchBrokenPipe() (stop func()) {
 	return func() { signal.Stop(broken) }
 }
 
-// runFromBucket prints one topic's records directly from the bucket.
-func (c *Request) runFromBucket(cmd *cobra.Command, output records.Output) (err error) {
+// runFromBucket prints one topic's remote segments directly from the bucket, and then the rest from the brokers.
+func (c *Request) runFromBucket(cmd *cobra.Command, brokers *cli.BrokerFlag, output records.Output) (err error) {
 	ctx, notes := cmd.Context(), cmd.ErrOrStderr()
 	defer catchBrokenPipe()()
 	marks, err := openBookmark(c.bucket.resume)
@@ -109,30 +108,35 @@ func (c *Request) runFromBucket(cmd *cobra.Command, output records.Output) (err 
 	if err != nil {
 		return err
 	}
-	source, err := c.openBucketSource(ctx, notes)
+	source, err := c.openBucketSource(ctx, brokers, notes)
 	if err != nil {
 		return err
 	}
 	defer source.close(ctx, notes)
-	wanted, err := c.bucketSpans(ctx, source, marks)
+	topic := source.snapshot.Topic
+	spans, unread, err := c.bucketSpans(ctx, source)
 	if err != nil {
 		return err
 	}
-	if err := marks.begin(source.snapshot, wanted.spans); err != nil {
+	marks.resume(source.snapshot, spans)
+	if err := marks.begin(source.snapshot, spans); err != nil {
 		return err
 	}
-	for _, note := range wanted.notes {
-		fmt.Fprintf(notes, "firn: %s\n", note)
-	}
-	reading := NewReading(TopicSpans{source.snapshot.Topic: wanted.spans}, c.Limit)
+	reading := NewReading(TopicSpans{topic: spans}, c.Limit)
 	for _, note := range reading.notes {
 		fmt.Fprintf(notes, "firn: %s\n", note)
 	}
-	warn(notes, c.bucketWarning(ctx, source.snapshot, wanted))
 	c.configure(reading, cmd, output)
-	objects := bulk.NewReader(bulk.Options{Bucket: source.bucket, Snapshot: source.snapshot})
-	index := func(partition int32) records.Index { return objects.TimeIndex(partition) }
-	if err := reading.findSkips(ctx, source.snapshot.Topic, index); err != nil {
+	if source.brokers != nil {
+		warn(notes, c.Held.Note())
+		c.warnOfCompaction(notes, source.brokers, []string{topic})
+		err = reading.findSkipsAtLeaders(source.brokers)
+	} else {
+		warn(notes, reader.CheckpointWarning(source.snapshot))
+		objects := bulk.NewReader(bulk.Options{Bucket: source.bucket, Snapshot: source.snapshot})
+		err = reading.findSkips(ctx, topic, func(partition int32) records.Index { return objects.TimeIndex(partition) })
+	}
+	if err != nil {
 		return err
 	}
 	if !c.NoProgress && !cli.IsTerminal(cmd.OutOrStdout()) {
@@ -140,95 +144,66 @@ func (c *Request) runFromBucket(cmd *cobra.Command, output records.Output) (err 
 	}
 	load := newBucketLoad(source, reading, marks, cmd.OutOrStdout())
 	load.notes = notes
-	err = errors.Join(load.run(ctx), marks.save(cmd.OutOrStdout()))
+	err = load.run(ctx)
+	if err == nil && !reading.Finished() {
+		err = load.readRest(func() (*cli.Session, error) { return c.connectConsumer(ctx, brokers, reading) })
+	}
+	err = errors.Join(err, marks.save(cmd.OutOrStdout()))
 	reading.progress.End()
 	if err != nil {
 		return load.advise(err)
 	}
-	if reading.limit != 0 {
-		wanted.tellMissing(notes, source.snapshot.Topic)
-		warn(notes, wanted.held.Note())
+	if len(unread) > 0 && c.needsEnd(reading) {
+		return cli.Partial(unread.Err(topic))
 	}
 	return nil
 }
 
-// bucketSpans holds the offset range to read from the bucket in each partition, along with warnings for the user.
-type bucketSpans struct {
-	spans   map[int32]records.Span
-	notes   []string
-	missing []missingOffsets
-	held    records.Held
-}
+// needsEnd reports whether the output of a finished read would differ if the partitions had more records.
+func (c *Request) needsEnd(r *Reading) bool { return r.limit != 0 || c.countsBack() }
 
-// missingOffsets is a requested range [from, to) that is not in the bucket yet.
-type missingOffsets struct {
-	partition int32
-	from, to  int64
-}
-
-// bucketSpans resolves the request to an offset range per partition, treating the end of the remote segments as the
-// partition's end. Requested offsets beyond that are reported as missing, if the log end offset is known. A position
-// saved by --resume overrides the start.
-func (c *Request) bucketSpans(ctx context.Context, source *bucketSource, marks *bookmark) (bucketSpans, error) {
-	wanted := bucketSpans{spans: make(map[int32]records.Span)}
+// bucketSpans resolves the request to an offset range for each partition. Without a broker, the partitions end with
+// their remote segments.
+func (c *Request) bucketSpans(ctx context.Context, source *bucketSource,
+) (spans map[int32]records.Span, unread reader.Unread, err error) {
 	snapshot := source.snapshot
+	if source.brokers != nil {
+		all, err := c.Spans(source.brokers)
+		return all[snapshot.Topic], nil, err
+	}
 	for _, partition := range c.Partitions {
 		if !slices.ContainsFunc(snapshot.Partitions, func(p bulk.Partition) bool { return p.Partition == partition }) {
-			return wanted, cli.NoPartition(snapshot.Topic, partition, len(snapshot.Partitions))
+			return nil, nil, cli.NoPartition(snapshot.Topic, partition, len(snapshot.Partitions))
 		}
 	}
 	all, err := reader.BucketBounds(ctx, source.bucket, snapshot, c.Offsets, c.Partitions)
 	if err != nil {
-		return wanted, err
+		return nil, nil, err
 	}
 	counted, err := c.countInBucket(ctx, source, all)
 	if err != nil {
-		return wanted, err
+		return nil, nil, err
 	}
-	for i := range snapshot.Partitions {
-		p := &snapshot.Partitions[i]
-		bounds, chosen := all[p.Partition]
-		if !chosen {
-			continue
+	spans = make(map[int32]records.Span, len(all))
+	for partition, bounds := range all {
+		span := counted[partition].offsets.Resolve(bounds)
+		if err := counted[partition].err; err != nil {
+			span.Note = shortfall(err)
 		}
-		offsets := counted[p.Partition].offsets
-		resolved := offsets.Resolve(bounds)
-		if err := counted[p.Partition].err; err != nil {
-			resolved.Note = shortfall(err)
+		if from := c.Offsets.From; from.Kind == records.AtOffset && from.Value > bounds.End {
+			span.Note = fmt.Sprintf("offset %d is not in the bucket yet, which ends at %d", from.Value, bounds.End)
 		}
-		if c.Offsets.From.Kind == records.AtOffset && c.Offsets.From.Value > p.End {
-			resolved.Note = fmt.Sprintf("offset %d is not in the bucket yet, which ends at %d", c.Offsets.From.Value, p.End)
-		}
-		if logEnd, known := source.logEnds[p.Partition]; known {
-			if from, to := offsets.Beyond(bounds, resolved.Start, logEnd); from < to {
-				wanted.missing = append(wanted.missing, missingOffsets{p.Partition, from, to})
-			}
-			written := source.highWatermarks[p.Partition]
-			if from, to := offsets.Beyond(bounds, resolved.Start, written); max(from, logEnd) < to {
-				wanted.held.Add(snapshot.Topic, p.Partition, logEnd)
-			}
-		}
-		if next, known := marks.next(snapshot, p.Partition); known {
-			if next < p.Start {
-				wanted.notes = append(wanted.notes, gone(snapshot.Topic, p.Partition, next, p.Start))
-			}
-			resolved.Start, resolved.Note = max(next, p.Start), ""
-		}
-		wanted.spans[p.Partition] = resolved
+		spans[partition] = span
 	}
-	return wanted, nil
+	unread, err = reader.FindUnread(ctx, source.bucket, snapshot, c.Offsets, all)
+	return spans, unread, err
 }
 
 // gone returns a message that the offsets [from, to) of a partition have been deleted.
 func gone(topic string, partition int32, from, to int64) string {
-	return fmt.Sprintf("%s partition %d: offsets %d to %d were deleted: they are below the log start offset",
-		topic, partition,
-		from, to-1)
+	return fmt.Sprintf("%s partition %d: %s", topic, partition, deletedOffsets(from, to))
 }
 
-func (b *bucketSpans) tellMissing(w io.Writer, topic string) {
-	for _, missing := range b.missing {
-		fmt.Fprintf(w, "firn: %s partition %d: offsets %d to %d were not read: they have not been uploaded to the "+
-			"bucket yet\n", topic, missing.partition, missing.from, missing.to-1)
-	}
+func deletedOffsets(from, to int64) string {
+	return fmt.Sprintf("offsets %d to %d were deleted: they are below the log start offset", from, to-1)
 }

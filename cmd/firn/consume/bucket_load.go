@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -37,7 +38,8 @@ func newBucketLoad(source *bucketSource, reading *Reading, marks *bookmark, targ
 // errLimit stops the read when the record limit or the end of all ranges is reached.
 var errLimit = errors.New("record limit reached")
 
-// run prints the remaining records. If an unpinned object has been deleted, it continues with a newer snapshot.
+// run prints the remaining records of the snapshot. If an unpinned object has been deleted, it continues with a newer
+// snapshot.
 func (l *bucketLoad) run(ctx context.Context) error {
 	cli.LowerPriority(ctx)
 	for !l.reading.Finished() {
@@ -74,12 +76,55 @@ func (l *bucketLoad) left() []bulk.Range {
 	return ranges
 }
 
+// uploaded returns the beginnings of the unread ranges that are read from the bucket.
+func (l *bucketLoad) uploaded() []bulk.Range {
+	if l.source.brokers == nil {
+		return l.left()
+	}
+	var ranges []bulk.Range
+	for _, held := range l.source.snapshot.Ranges() {
+		wanted, unread := l.reading.left[l.topic()][held.Partition]
+		if unread && held.From <= wanted.Start && wanted.Start < held.To {
+			ranges = append(ranges, bulk.Range{Partition: held.Partition, From: wanted.Start, To: min(wanted.End, held.To)})
+		}
+	}
+	return ranges
+}
+
+// readRest prints the remaining records from the brokers.
+func (l *bucketLoad) readRest(connect func() (*cli.Session, error)) error {
+	client, err := connect()
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	spans := maps.Clone(l.reading.left[l.topic()])
+	notePositions := func() {
+		for partition, span := range spans {
+			next := span.End
+			if left, unread := l.reading.left[l.topic()][partition]; unread {
+				next = left.Start
+			}
+			l.marks.note(partition, next)
+		}
+	}
+	l.reading.flushed = func() error {
+		notePositions()
+		return l.marks.saveIfDue(l.target, time.Now())
+	}
+	err = l.reading.Consume(client, l.out)
+	if l.out.Flush() == nil { // otherwise Consume has failed with the same error
+		notePositions()
+	}
+	return err
+}
+
 // read reads the remaining ranges from the current snapshot.
 func (l *bucketLoad) read(ctx context.Context) error {
 	objects := bulk.NewReader(bulk.Options{Bucket: l.source.bucket, Snapshot: l.source.snapshot,
 		ReadCommitted: l.reading.Isolation == cli.ReadCommitted, ControlBatches: true})
 	var ranges []bulk.Range
-	for _, r := range l.left() {
+	for _, r := range l.uploaded() {
 		skips := l.reading.skips[kafka.TopicPartition{Topic: l.topic(), Partition: r.Partition}]
 		for from, to := range skips.Rest(r.From, r.To) {
 			ranges = append(ranges, bulk.Range{Partition: r.Partition, From: from, To: to})
@@ -127,12 +172,12 @@ func (l *bucketLoad) print(fetched *kgo.FetchPartition, end int64) error {
 	return nil
 }
 
-// finish marks all remaining ranges as read after a successful bulk read. A range can remain if its last offsets hold
+// finish marks the uploaded ranges as read after a successful bulk read. A range can remain if its last offsets hold
 // no record.
 func (l *bucketLoad) finish() {
-	for _, r := range l.left() {
+	for _, r := range l.uploaded() {
 		l.marks.note(r.Partition, r.To)
-		l.reading.forget(l.topic(), r.Partition)
+		l.reading.advance(l.topic(), r.Partition, r.To)
 	}
 }
 

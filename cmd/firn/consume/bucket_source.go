@@ -2,6 +2,7 @@ package consume
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"time"
@@ -9,6 +10,8 @@ import (
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/cmd/firn/cli"
 	"github.com/firnlog/firn/cmd/firn/reader"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/records"
 	"github.com/firnlog/firn/tiering/bulk"
 	"github.com/firnlog/firn/tiering/objectstore"
 	"github.com/firnlog/firn/tiering/objectstore/open"
@@ -19,10 +22,8 @@ import (
 type bucketSource struct {
 	bucket   *objectstore.Store
 	snapshot *bulk.Snapshot
-	// logEnds holds the end offsets visible to consumers when the pin was created, if the broker reported them.
-	logEnds map[int32]int64
-	// highWatermarks exceed logEnds where an open transaction holds records back.
-	highWatermarks map[int32]int64
+	// brokers have the records that the snapshot lacks. It is nil with --no-broker.
+	brokers *cli.Session
 	// renew takes a new snapshot, for use after an object has been deleted. It is set with --no-broker and for an attached
 	// topic. Otherwise it is nil, because the pin protects the snapshot's objects.
 	renew func(ctx context.Context) (*bulk.Snapshot, error)
@@ -38,9 +39,10 @@ func (s *bucketSource) keepPin(ctx context.Context) {
 }
 
 // openBucketSource opens the object store and takes a snapshot of the topic.
-func (c *Request) openBucketSource(ctx context.Context, notes io.Writer) (source *bucketSource, err error) {
+func (c *Request) openBucketSource(ctx context.Context, brokers *cli.BrokerFlag, notes io.Writer,
+) (source *bucketSource, err error) {
 	note := func(format string, args ...any) { warn(notes, fmt.Sprintf(format, args...)) }
-	source = &bucketSource{logEnds: map[int32]int64{}, highWatermarks: map[int32]int64{}}
+	source = new(bucketSource)
 	source.pin = reader.Pin{Note: note, Server: func() (*cli.HTTPFlag, error) { return c.bucket.server, nil }}
 	if c.bucket.store != reader.StoreOfBroker {
 		if source.bucket, err = open.ForCommand(ctx, c.bucket.store); err != nil {
@@ -49,6 +51,9 @@ func (c *Request) openBucketSource(ctx context.Context, notes io.Writer) (source
 	}
 	if !c.bucket.noBroker {
 		err = c.pin(ctx, source)
+		if err == nil {
+			err = source.connect(ctx, brokers)
+		}
 	} else if source.snapshot, source.renew, err = reader.Checkpoint(ctx, source.bucket, c.bucket.cluster,
 		c.Choice.Names[0], note); err == nil {
 		note("reading the checkpoint of %s and the objects uploaded since, without records that are only on brokers; only "+
@@ -62,8 +67,24 @@ func (c *Request) openBucketSource(ctx context.Context, notes io.Writer) (source
 	return source, nil
 }
 
-// close releases the pin, even after an interrupt, and closes the store.
+// connect connects to the brokers, and checks that they have the snapshot's topic.
+func (s *bucketSource) connect(ctx context.Context, brokers *cli.BrokerFlag) (err error) {
+	if s.brokers, err = brokers.Connect(ctx); err != nil {
+		return err
+	}
+	topic := s.snapshot.Topic
+	found, err := records.FindTopics(s.brokers.Ctx, s.brokers.Admin, []string{topic})
+	if err == nil && kafka.TopicID(found[topic].ID) != s.snapshot.TopicID {
+		return errors.New("--http and --brokers point to different clusters")
+	}
+	return err
+}
+
+// close releases the pin, even after an interrupt, and closes the connections.
 func (s *bucketSource) close(ctx context.Context, notes io.Writer) {
+	if s.brokers != nil {
+		s.brokers.Close()
+	}
 	if s.pin.Release(ctx); s.bucket != nil {
 		if err := s.bucket.Close(); err != nil {
 			fmt.Fprintf(notes, "firn: close the object store: %s\n", cli.ErrorLine(ctx, err))
@@ -93,16 +114,6 @@ func (c *Request) pin(ctx context.Context, source *bucketSource) (err error) {
 	}
 	if source.pin.Held.Attached {
 		source.renew = take
-	}
-	for _, p := range source.pin.Held.Partitions {
-		end := p.HighWatermark
-		source.highWatermarks[p.Partition] = end
-		if c.Isolation == cli.ReadCommitted {
-			end = p.LastStableOffset
-		}
-		if end >= 0 {
-			source.logEnds[p.Partition] = end
-		}
 	}
 	return nil
 }

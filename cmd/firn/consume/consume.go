@@ -73,9 +73,9 @@ func Command() *cobra.Command {
 			"again.\n\n" +
 			shareHelp +
 			orderHelp + newestHelp + windowHelp + whereHelp +
-			"With --from-bucket, read remote segments directly from the object store, in parallel. A broker is\n" +
-			"contacted only to pin the objects, over --http, which keeps them until the command exits. With\n" +
-			"--no-broker, no broker is contacted.\n\n" +
+			"With --from-bucket, read remote segments directly from the object store, in parallel, and then the\n" +
+			"newer records from the brokers. The objects are pinned over --http until the command exits. With\n" +
+			"--no-broker, only remote segments are read, and the exit status is 3 if the backup has more.\n\n" +
 			decodeHelp +
 			"Times before 1970 work, as in -o @1960-01-01, also with --from-bucket and in `firn group seek`. The\n" +
 			"Kafka protocol has no negative timestamps, so the command scans all records before the first one of\n" +

@@ -21,8 +21,7 @@ import (
 )
 
 const orderHelp = "--in-order merges the partitions of all topics by timestamp. Each partition keeps its order, and " +
-	"the\ncommand says so if the output therefore goes back in time. With --from-bucket, it reads the records that\n" +
-	"are not uploaded from the brokers.\n\n"
+	"the\ncommand says so if the output therefore goes back in time.\n\n"
 
 // checkOrder validates --in-order and --scratch.
 func (c *Request) checkOrder(given func(flag string) bool) error {
@@ -68,6 +67,7 @@ type ordering struct {
 	backwards int   // the number of records that were older than that
 	first     string
 	deleted   []error
+	unread    []error // with --no-broker, the records that only the backup has
 
 	mu sync.Mutex // guards the request's selector and decoder, and stderr
 }
@@ -82,8 +82,11 @@ func (c *Request) runInOrder(cmd *cobra.Command, brokers *cli.BrokerFlag, output
 	o := &ordering{Request: c, flags: f, reading: NewReading(nil, c.Limit), out: cmd.OutOrStdout(), last: scan.AtOnce}
 	c.configure(o.reading, cmd, output)
 	defer o.close()
-	if err := o.open(cmd); err != nil || len(o.spans) == 0 {
+	if err := o.open(cmd); err != nil {
 		return err
+	}
+	if len(o.spans) == 0 {
+		return o.lacks()
 	}
 	scratch, warning, err := scan.FindScratch(c.scratchDir, len(o.spans))
 	if err != nil {
@@ -102,13 +105,22 @@ func (c *Request) runInOrder(cmd *cobra.Command, brokers *cli.BrokerFlag, output
 		warn(stderr, fmt.Sprintf("the output goes back in time at %s, because each partition keeps its order; the first "+
 			"is %s", human.Count(o.backwards, "record"), o.first))
 	}
-	if errors.Is(err, errLimit) {
-		err = nil
+	if err != nil && !errors.Is(err, errLimit) {
+		return err
 	}
-	if err == nil && len(o.deleted) > 0 {
-		return cli.Partial(errors.Join(o.deleted...))
+	return o.lacks()
+}
+
+// lacks returns the error for exit status 3 if the output lacks records.
+func (o *ordering) lacks() error {
+	lacking := o.deleted
+	if o.needsEnd(o.reading) {
+		lacking = append(lacking, o.unread...)
 	}
-	return err
+	if err := errors.Join(lacking...); err != nil {
+		return cli.Partial(err)
+	}
+	return nil
 }
 
 func (o *ordering) note(format string, args ...any) {
@@ -154,6 +166,7 @@ func (o *ordering) openTopic(name string) error {
 	if err != nil {
 		return err
 	}
+	o.unread = append(o.unread, s.Unread.Err(name))
 	warn(o.reading.stderr, s.CompactionWarning(o.filter.Window))
 	topic := &scan.Topic{
 		Name: name, Log: s.Log, Window: o.filter.Window, NewMatch: func() (scan.Match, error) { return o.match, nil },

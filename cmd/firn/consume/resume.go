@@ -74,13 +74,24 @@ func (b *bookmark) setWindow(window records.Window) error {
 	return nil
 }
 
-// next returns the saved offset of a partition, if there is one.
-func (b *bookmark) next(snapshot *bulk.Snapshot, partition int32) (int64, bool) {
+// resume moves the start of each span to the partition's saved offset, if there is one.
+func (b *bookmark) resume(snapshot *bulk.Snapshot, spans map[int32]records.Span) {
 	if !b.found || b.TopicID != snapshot.TopicID.String() {
-		return 0, false
+		return
 	}
-	next, known := b.Next[partition]
-	return next, known
+	for i := range snapshot.Partitions {
+		p := &snapshot.Partitions[i]
+		span, wanted := spans[p.Partition]
+		next, known := b.Next[p.Partition]
+		if !wanted || !known {
+			continue
+		}
+		span.Start, span.Note = max(next, p.Start), ""
+		if next < p.Start {
+			span.Note = deletedOffsets(next, p.Start)
+		}
+		spans[p.Partition] = span
+	}
 }
 
 // begin saves the start offsets of spans. Other partitions keep their saved offsets.

@@ -31,7 +31,7 @@ func (c *Request) run(cmd *cobra.Command, brokers *cli.BrokerFlag, output record
 	case c.inOrder:
 		return c.runInOrder(cmd, brokers, output)
 	case c.bucket.wanted():
-		return c.runFromBucket(cmd, output)
+		return c.runFromBucket(cmd, brokers, output)
 	case c.share != "":
 		return c.runAsShareMember(cmd, brokers, output)
 	case c.group != "":
@@ -63,10 +63,7 @@ func (c *Request) run(cmd *cobra.Command, brokers *cli.BrokerFlag, output record
 		reading.progress = cli.NewProgress(cmd.ErrOrStderr(), time.Now())
 	}
 	defer reading.progress.End()
-	// Fetch control records even if they are not printed: a log may end with one, and the read must reach the end.
-	client, err := brokers.Connect(cmd.Context(), append(reading.limitMemory(), kgo.ConsumePartitions(reading.Begins()),
-		kgo.FetchMaxWait(FetchMaxWait), kgo.ConsumeResetOffset(kgo.NoResetOffset()),
-		kgo.FetchIsolationLevel(c.Isolation.Level()), kgo.KeepControlRecords(), kgo.Rack(c.rack))...)
+	client, err := c.connectConsumer(cmd.Context(), brokers, reading)
 	if err != nil {
 		return err
 	}
@@ -81,6 +78,14 @@ func (c *Request) run(cmd *cobra.Command, brokers *cli.BrokerFlag, output record
 		err = nil // an interrupt is the normal end of --follow
 	}
 	return errors.Join(err, out.Flush())
+}
+
+// connectConsumer returns a client that fetches what r has left to read.
+func (c *Request) connectConsumer(ctx context.Context, brokers *cli.BrokerFlag, r *Reading) (*cli.Session, error) {
+	// Fetch control records even if they are not printed: a log may end with one, and the read must reach the end.
+	return brokers.Connect(ctx, append(r.limitMemory(), kgo.ConsumePartitions(r.Begins()),
+		kgo.FetchMaxWait(FetchMaxWait), kgo.ConsumeResetOffset(kgo.NoResetOffset()),
+		kgo.FetchIsolationLevel(c.Isolation.Level()), kgo.KeepControlRecords(), kgo.Rack(c.rack))...)
 }
 
 // configure applies the request's filter and output options to r.
@@ -115,6 +120,8 @@ type Reading struct {
 	stderr io.Writer
 	memory *fetchMemory // nil in benchmarks, which choose their own fetch sizes
 	held   *heldWatch   // nil unless --follow reads committed records
+	// flushed, if not nil, is called whenever Consume has written the records of a poll.
+	flushed func() error
 
 	query   queryFlags
 	follows bool
@@ -191,6 +198,9 @@ func (r *Reading) Consume(client *cli.Session, out *bufio.Writer) error {
 			return err
 		}
 		idle, err := r.print(fetches, out)
+		if err == nil && r.flushed != nil {
+			err = r.flushed()
+		}
 		if err != nil {
 			return err
 		}

@@ -65,11 +65,15 @@ func TestCompactedTopicWarnsIfTheReadEndsInThePast(t *testing.T) {
 		}
 	}
 	for _, line := range []string{
-		"export t --to remembers", "export plan t --to steps --until -1h", "export t --to steps", "consume t " + bucket,
+		"export t --to remembers", "export plan t --to steps --until -1h", "export t --to steps",
+		"consume t -o :1 " + bucket,
 	} {
 		if !c.warnsOfCompaction(line) {
 			t.Errorf("%s does not warn", line)
 		}
+	}
+	if c.warnsOfCompaction("consume t " + bucket) {
+		t.Error("consume --from-bucket warns although it reads to the end")
 	}
 	if r, _ := c.source("-o :1"); r.CompactionWarning(records.Window{}) == "" {
 		t.Error("a Source does not warn")

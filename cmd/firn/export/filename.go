@@ -73,7 +73,7 @@ func (f *flags) consumeCommand(topic, format string) string {
 	words := []string{"firn consume", cli.ShellWord(topic), "--isolation read_committed -f", format}
 	names := []string{"brokers", "command-config", "profile", "offset", "partitions", "since", "until", "max-lateness"}
 	names = append(names, "where", "key-encoding", "decode")
-	// A valid URL has no credentials. With a broker, `consume --from-bucket` would omit the newest records.
+	// A valid URL has no credentials.
 	if _, err := storeurl.Parse(f.Store); err == nil && f.NoBroker {
 		words, names = append(words, "--no-broker"), append(names, "from-bucket", "cluster")
 	}

@@ -37,6 +37,9 @@ func planCommand() *cobra.Command {
 		if err != nil {
 			return nil, s.explain(err)
 		}
+		if err := s.in.Unread.Err(s.in.Topic); err != nil {
+			return newPrintedPlan(plan, s.destination), cli.Partial(err)
+		}
 		return newPrintedPlan(plan, s.destination), nil
 	})
 	format := cmd.Flags().Lookup("format") // plans are read by programs, so default to JSON

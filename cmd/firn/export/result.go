@@ -44,11 +44,12 @@ type result struct {
 	split  bool // true for the result of `export run`, which is not committed yet
 	brief  bool // omit the example queries
 	layout export.Layout
+	unread error // names the records that only the backup has
 }
 
 func (s *session) newResult(topic string) *result {
 	totals := export.Totals{Gaps: []export.Range{}, Misfits: []columns.Misfit{}}
-	r := &result{Topic: topic, To: s.destination.String(), Totals: totals}
+	r := &result{Topic: topic, To: s.destination.String(), Totals: totals, unread: s.in.Unread.Err(topic)}
 	if s.Table != nil && s.Table.Loaded() != nil {
 		table := s.Table.Loaded()
 		r.Table = &printedTable{table.Location, table.MetadataLocation, s.destination, s.catalog}
@@ -102,6 +103,9 @@ func duckDBPath(location string) string {
 // tolerates, or has rows whose records the log has lost.
 func (r *result) problems() error {
 	var found []error
+	if r.unread != nil {
+		found = append(found, r.unread)
+	}
 	if err := r.skippedError(); err != nil {
 		found = append(found, err)
 	}

@@ -55,7 +55,8 @@ func (f *SourceFlags) AddStoreFlags() {
 			"be opened")
 	set.Lookup("from-bucket").NoOptDefVal = StoreOfBroker
 	set.BoolVar(&f.FromBrokers, "from-brokers", false, "read everything through the Kafka protocol")
-	set.BoolVar(&f.NoBroker, "no-broker", false, "from-bucket: do not contact a broker, and read only uploaded records")
+	set.BoolVar(&f.NoBroker, "no-broker", false,
+		"from-bucket: do not contact a broker; read only uploaded records, and exit with 3 if the backup has more")
 	set.StringVar(&f.Cluster, "cluster", "",
 		"no-broker: cluster `ID`, as in the bucket's keys (default the only cluster that no restore has taken over)")
 	// Because the value of --from-bucket is optional, pflag treats the URL in `--from-bucket URL` as an argument.

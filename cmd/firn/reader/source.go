@@ -32,6 +32,7 @@ type Source struct {
 	TopicID    kafka.TopicID
 	ClusterID  kafka.UUID
 	Partitions int
+	Unread     Unread // what the result of Wanted lacks with --no-broker
 
 	flags    *SourceFlags
 	note     func(format string, args ...any)

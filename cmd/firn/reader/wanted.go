@@ -15,7 +15,7 @@ import (
 // Resolving are the options of Source.Wanted.
 type Resolving struct {
 	CountRecords bool // -o -N counts committed records instead of offsets
-	Repeats      bool // a later run reads what an open transaction holds back, so that needs no note
+	Repeats      bool // a later run reads what is held back or not uploaded yet, so that needs no report
 }
 
 // Wanted resolves -o, -p and Batches.Window to offset ranges, using the partitions' current offsets.
@@ -26,6 +26,9 @@ func (s *Source) Wanted(how Resolving) (wanted []source.Wanted, err error) {
 	bounds := map[int32]records.PartitionBounds{}
 	if s.Client == nil {
 		bounds, err = BucketBounds(s.Ctx, s.Bucket, s.snapshot, s.flags.Offsets, s.flags.Partitions)
+		if err == nil && !how.Repeats {
+			s.Unread, err = FindUnread(s.Ctx, s.Bucket, s.snapshot, s.flags.Offsets, bounds)
+		}
 	} else {
 		err = s.Client.Retry(func() error {
 			listed, err := records.ListBounds(s.Ctx, s.Client.Client, s.flags.Offsets, kgo.ReadCommitted(), []string{s.Topic})

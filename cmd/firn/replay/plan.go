@@ -33,8 +33,10 @@ type plan struct {
 	// CopySchemas names the parts of the records that have the target's schema ids.
 	CopySchemas copyFlag `json:"copy_schemas,omitempty"`
 	// Number of planned offsets skipped because the source had deleted or lost them.
-	Missing int64  `json:"missing,omitempty"`
-	Spans   []span `json:"spans"`
+	Missing int64 `json:"missing,omitempty"`
+	// Unread counts the selected offsets that were only in the backup, which --no-broker cannot read.
+	Unread int64  `json:"unread,omitempty"`
+	Spans  []span `json:"spans"`
 
 	// The other fields are set only if the selection depends on the time of the run.
 	Began  time.Time `json:"began,omitzero"`   // of the run that made the plan

@@ -127,6 +127,10 @@ func (r *route) lacks() string {
 		text = joinGaps(text, fmt.Sprintf("the replay lacks %s that the source no longer had",
 			human.Count(int(r.result.Missing), "offset")))
 	}
+	if r.plan.Unread > 0 {
+		text = joinGaps(text, fmt.Sprintf("the replay lacks %s that only the backup had, which --no-broker cannot read",
+			human.Count(int(r.plan.Unread), "offset")))
+	}
 	if text == "" {
 		return ""
 	}

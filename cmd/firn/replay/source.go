@@ -76,6 +76,7 @@ func (r *route) newPlan() error {
 		return err
 	}
 	r.plan = plan{Version: planVersion, Window: r.filter.Window, NoBroker: r.source.Client == nil}
+	r.plan.Unread = r.source.Unread.Offsets()
 	if r.copySchemas != "" {
 		r.plan.Version, r.plan.CopySchemas = laterPlanVersion, r.copySchemas
 	}
