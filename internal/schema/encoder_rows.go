@@ -21,6 +21,8 @@ type Dialect struct {
 	Table bool
 	// Base64 is true if Avro's bytes are written in Base64.
 	Base64 bool
+	// Binary shows which strings of the row stand for bytes. They give their text to a field that does not take bytes.
+	Binary *Binary
 	// Time parses a timestamp or a date.
 	Time func(text string) (time.Time, error)
 	// Number, if set, parses a number for a timestamp or a date. If it fails, the number counts in the schema's unit.
@@ -45,7 +47,10 @@ func (e *Encoder) EncodeRow(row []byte, d Dialect) ([]byte, error) {
 				slices.ContainsFunc(d.Spare, func(spare string) bool { return strings.EqualFold(spare, name) })
 		})
 	}
-	if tree = f.fit(root, tree); f.changed {
+	if tree, err = decodeBinary(root, d.Binary, tree); err != nil {
+		return nil, err
+	}
+	if tree = f.fit(root, tree); f.changed || d.Binary != nil {
 		row = []byte(jsontree.Print(tree))
 	}
 	return e.encodeTree(row, d)
@@ -65,7 +70,11 @@ func (e *Encoder) EncodeFieldsOf(row []byte, d Dialect) ([]byte, error) {
 			slices.SortFunc(object.Keys, func(a, b string) int {
 				return slices.Index(root.names, a) - slices.Index(root.names, b)
 			})
-			return e.encodeTree([]byte(jsontree.Print(f.fit(root, object))), d)
+			decoded, err := decodeBinary(root, d.Binary, object)
+			if err != nil {
+				return nil, err
+			}
+			return e.encodeTree([]byte(jsontree.Print(f.fit(root, decoded))), d)
 		}
 	}
 	return nil, fmt.Errorf("the row has no value for %.200s", strings.Join(root.names, ", "))
@@ -87,6 +96,7 @@ func (e *Encoder) EncodeText(text []byte, d Dialect) ([]byte, error) {
 	}
 	if d.Spare = nil; wraps {
 		text = fmt.Appendf(nil, "{%s:%s}", jsontree.Print(root.names[0]), text)
+		d.Binary = &Binary{Each: d.Binary}
 	}
 	return e.EncodeRow(text, d)
 }

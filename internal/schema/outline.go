@@ -34,7 +34,10 @@ type outline struct {
 	fields map[string]Field // a Protobuf field is listed under both of its names
 	names  []string         // one for each field
 	open   bool             // an object may have other fields too
-	items  *outline         // of a list or a map; nil if they can be anything
+	items  *outline         // of a list, a map or the other fields; nil if they can be anything
+	bytes  bool             // a string in this place is Base64
+	// branches has those of an Avro union besides null, if there are several.
+	branches []*outline
 }
 
 // Field is a field of a record, message or object.
@@ -62,18 +65,19 @@ func (seen outlines) ofAvro(types *avroTypes, node *avro.SchemaNode, namespace s
 	if node = types.resolve(node, namespace); seen[node] != nil {
 		return seen[node], false
 	}
-	o := &outline{form: avroForm(node)}
+	o := &outline{form: avroForm(node), bytes: node.Type == "bytes" || node.Type == "fixed"}
 	switch node.Type {
 	case "union":
-		others := 0
 		for i := range node.Branches {
-			if node.Branches[i].Type == "null" {
+			branch, isNull := seen.ofAvro(types, &node.Branches[i], namespace)
+			if isNull {
 				nullable = true
-			} else if others++; others == 1 {
-				o, _ = seen.ofAvro(types, &node.Branches[i], namespace)
 			} else {
-				o = &outline{}
+				o.branches = append(o.branches, branch)
 			}
+		}
+		if len(o.branches) == 1 {
+			o = o.branches[0]
 		}
 	case "array":
 		o.items, _ = seen.ofAvro(types, node.Items, namespace)
@@ -147,7 +151,7 @@ func (seen outlines) ofProtobufField(field protoreflect.FieldDescriptor) *outlin
 	case protoreflect.MessageKind, protoreflect.GroupKind:
 		return seen.ofMessage(field.Message())
 	case protoreflect.StringKind, protoreflect.BytesKind:
-		return &outline{form: FormText}
+		return &outline{form: FormText, bytes: field.Kind() == protoreflect.BytesKind}
 	case protoreflect.BoolKind:
 		return &outline{form: FormBoolean}
 	case protoreflect.FloatKind, protoreflect.DoubleKind:
@@ -180,8 +184,12 @@ func (seen outlines) ofJSON(file *jsonschema.Schema, tree any, depth int) (_ *ou
 		return seen[node], nullable
 	}
 	o := &outline{form: form, open: node.Values["additionalProperties"] != false || node.Has("patternProperties")}
+	o.bytes = node.String("contentEncoding") == "base64" || node.String("connect.type") == "bytes"
 	seen[node] = o
 	o.items, _ = seen.ofJSON(file, node.Values["items"], 0)
+	if form == FormObject {
+		o.items, _ = seen.ofJSON(file, node.Values["additionalProperties"], 0)
+	}
 	if properties, found := node.Values["properties"].(*jsontree.Object); found {
 		required, _ := jsontree.Strings(node.Values["required"])
 		for _, name := range properties.Keys {

@@ -51,6 +51,9 @@ func (r *Reader) openAvro(in *bufio.Reader) error {
 			return rawRow{}, err
 		}
 		raw := fields.takeAvro(p, tree)
+		if r.options.LocateBinary {
+			raw.shape = avroShape(tree, 0)
+		}
 		if r.sink != nil {
 			raw.binaryHeaders = avroBinaryHeaders(tree)
 		}

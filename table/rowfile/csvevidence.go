@@ -3,7 +3,6 @@ package rowfile
 import (
 	"bytes"
 	"fmt"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"unicode"
@@ -13,11 +12,7 @@ import (
 // A header cell with more characters or words than these is no evidence of a header.
 const nameLetters, nameWords = 40, 4
 
-var (
-	// logName matches the names of logs, also after a rotation. Their short phrases are no evidence of a header.
-	logName  = regexp.MustCompile(`(?i)\.log(?:$|[._-])`)
-	logLevel = regexp.MustCompile(`(?i)^\[?(?:trace|debug|info|notice|warn|warning|error|severe|critical|fatal)\]?$`)
-)
+var logLevel = regexp.MustCompile(`(?i)^\[?(?:trace|debug|info|notice|warn|warning|error|severe|critical|fatal)\]?$`)
 
 // checkHeader fails unless there is evidence that a text is a table whose header is rows[0]. Any text can be split into
 // cells, and a wrong guess would turn the first record into the names of columns.
@@ -44,8 +39,8 @@ func (t *table) checkHeader(rows []sampleRow) error {
 		saw = "is not JSON, and has no delimiter"
 	case single && t.reader.options.Delimiter == 0 && bytes.ContainsAny(header.text, "~^¦"):
 		saw = "has none of the usual delimiters"
-	case claimed == "" && (!header.hasNames(t.delimiter) || logName.MatchString(filepath.Base(t.reader.options.Name))):
-		saw = "is not JSON, and does not look like a header"
+	case claimed == "":
+		saw = "is not JSON, and no column shows that it is a header"
 	}
 	if saw == "" {
 		return nil

@@ -37,6 +37,7 @@ func TestBackslashesAreReadOrReported(t *testing.T) {
 		"quotes in the header":   {content: "\"a\"\tb\nx\t\"q\"\n", rows: `{"a":"x","b":"q"}`},
 		"none":                   {content: "a\tb\nx\tC:\\temp\n", options: Options{Escape: EscapeNone}, rows: `{"a":"x","b":"C:\\temp"}`},
 	} {
+		c.options.Name = "a.csv"
 		t.Run(name, c.run)
 	}
 }
@@ -44,7 +45,7 @@ func TestBackslashesAreReadOrReported(t *testing.T) {
 func TestEscapedRowsCrossTheBordersOfPieces(t *testing.T) {
 	const count = 3 * pieceRows * 4
 	for escape, row := range map[Escape]string{EscapePostgres: "\\\\\\\n\"\\\tlong enough\tx\n", EscapeSpark: "\"\\\\\n\\\"\tlong enough\"\tx\n"} {
-		rows, told := read("a\tb\n"+strings.Repeat(row, count), Options{Escape: escape})
+		rows, told := read("a\tb\n"+strings.Repeat(row, count), Options{Name: "a.tsv", Escape: escape})
 		if want := strings.Repeat(`{"a":"\\\n\"\tlong enough","b":"x"}`+"\n", count); rows != want || told != "" {
 			t.Errorf("%s: %d bytes of rows, want %d: %.200s", escape, len(rows), len(want), told)
 		}
@@ -60,7 +61,7 @@ func TestEmptyRowsAreKeptOrReported(t *testing.T) {
 		"above the header":     {content: "\nn\n1\n", rows: `{"n":1}`, told: "header is line 2"},
 		"between rows":         {content: table, rows: `{"a":1,"b":2}` + "\n" + `{"a":3,"b":4}`, told: "line 3: a row whose cells are all empty"},
 		"between rows, kept":   {content: table, options: Options{EmptyRows: KeepEmptyRows}, rows: `{"a":1,"b":2}` + "\n" + `{"a":null,"b":null}` + "\n" + `{"a":3,"b":4}`},
-		"quotes around values": {content: "a,b\n\"\",\"x\"\n", rows: `{"a":"","b":"x"}`},
+		"quotes around values": {content: "a,b\n\"\",\"x\"\n", options: Options{Name: "a.csv"}, rows: `{"a":"","b":"x"}`},
 	} {
 		t.Run(name, c.run)
 	}

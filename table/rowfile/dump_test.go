@@ -81,7 +81,7 @@ func TestDumpsAreDetectedByAllSampledRows(t *testing.T) {
 		"one row of other data":     {firnRow + `{"n":1}` + "\n" + firnRow, false, false},
 		"messages with a payload":   {`{"topic":"t","payload":"x"}`, false, false},
 		"the output of --meta-only": {with(firnRow, `"key"`, `"key_bytes"`, `"value"`, `"value_bytes"`), false, false},
-		"CSV":                       {"topic,key,value\nt,k,v\n", false, false},
+		"CSV":                       {"topic,key,value\nt,k,1\n", false, false},
 		"Avro":                      {avroOf(`"int"`, long(1)), false, false},
 	} {
 		for mode, dump := range map[Dumps]bool{IgnoreDumps: false, DetectDumps: c.looks, RequireDumps: c.accepted} {

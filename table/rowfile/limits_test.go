@@ -49,15 +49,16 @@ func TestASinkLineWithManyCommasTakesLittleMemory(t *testing.T) {
 }
 
 func TestARowWithTooManyHeadersTakesLittleMemory(t *testing.T) {
+	envelopes := Options{Sink: SinkLayouts()[1], SinkRows: Envelopes}
 	many := func(header string) string { return strings.Repeat(header+",", 1<<19) + header }
 	for name, c := range map[string]struct {
 		row     string
 		options Options
 	}{
-		"a list":    {row: `{"value":1,"headers":[` + many(`{"key":""}`) + `]}`, options: Options{Sink: SinkLayouts()[1]}},
-		"an object": {row: `{"value":1,"headers":{` + many(`"a":"b"`) + `}}`, options: Options{Sink: SinkLayouts()[1]}},
+		"a list":    {row: `{"value":1,"headers":[` + many(`{"key":""}`) + `]}`, options: envelopes},
+		"an object": {row: `{"value":1,"headers":{` + many(`"a":"b"`) + `}}`, options: envelopes},
 		"cells": {row: "YQ==," + strings.Repeat("YQ==:YQ==;", 1<<19),
-			options: Options{Sink: SinkLayouts()[1], Columns: []string{"value", "headers"}}},
+			options: Options{Sink: SinkLayouts()[1], Columns: []string{"value", "headers"}, Base64: []string{"value"}}},
 		"firn's dump": {row: `{"topic":"t","offset":0,"timestamp_type":"create","key":"","value":"","headers":[` + many(`{"key":""}`) + `]}`},
 		"kcat's dump": {row: `{"topic":"t","offset":0,"tstype":"create","key":"","payload":"","headers":[` + many(`"a","b"`) + `]}`},
 	} {

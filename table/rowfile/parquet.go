@@ -10,6 +10,8 @@ import (
 
 	"github.com/parquet-go/parquet-go"
 	"github.com/parquet-go/parquet-go/format"
+
+	"github.com/firnlog/firn/internal/schema"
 )
 
 var errEncrypted = errors.New("it is an encrypted Parquet file: decrypt it first, with the program that has its keys")
@@ -127,12 +129,16 @@ func (r *Reader) openParquet(in RandomAccess) error {
 		}
 	}
 	binaryHeaders := parquetBinaryHeaders(file.root)
+	var shape *schema.Binary
+	if r.options.LocateBinary && file.exported == nil {
+		shape = file.root.shape()
+	}
 	r.readParquet(func(p *Piece) (rawRow, error) {
 		if err := file.advance(); err != nil {
 			return rawRow{}, err
 		}
 		raw := file.take(p)
-		raw.binaryHeaders = binaryHeaders
+		raw.binaryHeaders, raw.shape = binaryHeaders, shape
 		return raw, nil
 	})
 	if r.Exported = file.exported != nil; r.Exported {

@@ -2,6 +2,7 @@ package rowfile
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -9,6 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/text/encoding"
+
+	"github.com/firnlog/firn/internal/schema"
 )
 
 // The input formats. CSV may use any delimiter. JSON is an array, or a sequence of values that may span lines.
@@ -53,13 +56,19 @@ type Options struct {
 	Dumps     Dumps
 	// RejectCutRow makes a bad row of a last JSON or CSV row that is cut off. Otherwise the file counts as truncated.
 	RejectCutRow bool
+	// LocateBinary sets Row.Binary.
+	LocateBinary bool
 	// Cache should be the same for all files of an import. If it is nil, the Reader shares nothing.
 	Cache *Cache
 
 	// These fields, and Columns, apply to OpenSink.
 	Sink      *SinkLayout
-	Base64    []string // the parts that the sink has encoded: key, value and headers; nil for its default
+	Base64    []string // the parts that the sink has encoded: key, value and headers; nil if that is unknown
 	Separator []byte   // ends each value in a file of bytes; nil for a line feed outside indented JSON
+	// SinkRows is Envelopes or BareValues. If it is empty, the first rows must show which they are.
+	SinkRows string
+	// EmptyValues is Tombstones or KeepEmpty. If it is empty, a value that may be either ends the input with an error.
+	EmptyValues string
 
 	// The remaining fields apply only to CSV.
 	Delimiter  byte
@@ -82,6 +91,7 @@ type Row struct {
 	Value  []byte      // the row as JSON, or the value of Record
 	Fields [][]byte    // the row's value for each of Options.Fields, as text; nil if it is null or missing
 	Record *kgo.Record // the original record; nil unless Reader.Exported is true
+	Binary RowBinary
 }
 
 // Piece holds consecutive rows. The zero value is ready to use, and reusing a Piece saves allocations.
@@ -104,6 +114,8 @@ type rawRow struct {
 	binary [][]byte // by Options.Fields, the content of those that are Avro bytes; nil if none is
 	// binaryHeaders says which headers of a sink's envelope have the type bytes. Its last element applies to the rest.
 	binaryHeaders []bool
+	// With Options.LocateBinary, these show the Base64 in text, and in the key from a sink's .keys file.
+	shape, keyShape *schema.Binary
 }
 
 // Len returns the number of rows in p.
@@ -217,6 +229,12 @@ func (r *Reader) Decode(p *Piece, visit func(*Row) error) error {
 		}
 		if row.Err == nil {
 			row.Err = r.decode(p, raw, row)
+		}
+		if errors.Is(row.Err, errEmptyValue) { // a rejected row could not be sent later in its place
+			return fmt.Errorf("%s %d: %w", r.Unit(), row.Number, row.Err)
+		}
+		if r.options.LocateBinary {
+			row.Binary = r.locateBinary(raw)
 		}
 		if row.Err == nil && len(r.constants) > 0 {
 			r.addConstants(p, row)

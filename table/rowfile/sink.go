@@ -12,9 +12,18 @@ import (
 	"github.com/firnlog/firn/internal/records"
 )
 
+// The values of Options.SinkRows and Options.EmptyValues.
+const (
+	Envelopes, BareValues = "envelopes", "values"
+	Tombstones, KeepEmpty = "tombstones", "keep"
+)
+
+var errEmptyValue = errors.New("its value is empty, and the sink writes a tombstone in the same way: pass " +
+	"--empty-values tombstones, or --empty-values keep")
+
 // OpenSink returns a Reader for one file of the S3 sink Options.Sink, whose base name is name. keys and headers are the
 // .keys and .headers files beside it, or nil. For tombstones the sink writes no file of values: then values is nil, and
-// name is that of keys.
+// name is that of keys. The offset of a record is -1 unless the sink has stored it.
 //
 // A companion should have a method Name() string, as *os.File does. Otherwise its format is detected from its content,
 // which cannot tell JSON from bytes that look like JSON. The caller must close the inputs after closing the Reader.
@@ -23,7 +32,8 @@ func OpenSink(values, keys, headers io.Reader, name string, options Options) (_ 
 		return nil, errors.New("it has neither a file of values nor a .keys file")
 	}
 	r := newReader(Options{Sink: options.Sink, Base64: options.Base64, Separator: options.Separator,
-		Columns: options.Columns, Fields: options.Fields, Cache: options.Cache})
+		Columns: options.Columns, Fields: options.Fields, Cache: options.Cache, LocateBinary: options.LocateBinary,
+		SinkRows: options.SinkRows, EmptyValues: options.EmptyValues})
 	s := &sink{reader: r, fields: newPicker(options.Fields)}
 	if options.Sink.envelope != nil { // each format has its own way to tell bytes from text
 		r.options.Fields = slices.Concat(options.Fields, []string{keyField, valueField})
@@ -115,8 +125,14 @@ func (s *sink) pair(p *Piece) error {
 		}
 		return err
 	}
-	if e := s.reader.options.Sink.envelope; s.rows == 0 && e != nil && s.reader.Format != Bytes {
-		s.reader.Dump = e.wraps(p.rows)
+	isBytes := s.reader.Format == Bytes || s.reader.sink.empty
+	if e := s.reader.options.Sink.envelope; s.rows == 0 && e != nil && !isBytes {
+		wrapped, err := e.wraps(p.rows, s.reader.options.SinkRows)
+		if err != nil {
+			p.rows = p.rows[:0]
+			return err
+		}
+		s.reader.Dump = wrapped
 	}
 	all := make([]kgo.Record, len(p.rows))
 	for i := range p.rows {
@@ -124,7 +140,7 @@ func (s *sink) pair(p *Piece) error {
 		if s.lead != nil {
 			all[i].Key = raw.record.Key
 		}
-		raw.record, all[i].Partition = &all[i], records.AnyPartition
+		raw.record, all[i].Partition, all[i].Offset = &all[i], records.AnyPartition, -1
 		for _, c := range [...]*companion{s.keys, s.headers} {
 			if err := c.addTo(raw); err != nil {
 				if p.rows = p.rows[:i]; err == io.EOF {
@@ -177,6 +193,11 @@ func (s *sink) decode(p *Piece, raw *rawRow, row *Row) error {
 		}
 	case r.sink.cells != nil:
 		err = r.sink.cells.read(raw.text, record)
+		if err == nil && record.Value == nil {
+			record.Value, err = r.options.emptyValue()
+		}
+	case r.sink.empty:
+		record.Value, err = r.options.emptyValue()
 	case r.Format == Bytes:
 		record.Value = raw.text
 	case bytes.TrimSpace(raw.text)[0] != '{' && (r.Format == Avro || bytes.TrimSpace(raw.text)[0] == '"'):
@@ -192,4 +213,15 @@ func (s *sink) decode(p *Piece, raw *rawRow, row *Row) error {
 		return err
 	}
 	return s.fields.pickInValue(record.Value, row)
+}
+
+// emptyValue returns the value of a record for which the sink has written nothing.
+func (o *Options) emptyValue() ([]byte, error) {
+	switch o.EmptyValues {
+	case Tombstones:
+		return nil, nil
+	case KeepEmpty:
+		return []byte{}, nil
+	}
+	return nil, errEmptyValue
 }

@@ -2,9 +2,9 @@ package rowfile
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -28,8 +28,13 @@ func newCells(options Options, start []byte) (*cells, error) {
 		first, _, _ := bytes.Cut(start, []byte("\n"))
 		if c.columns = []string{valueField}; !c.rawValue && bytes.Contains(first, []byte(",")) {
 			return nil, fmt.Errorf("line 1 has several cells, %.100q: pass the sink's format.output.fields, such as "+
-				"--columns key,value,offset,timestamp,headers, and --base64 none if its values are not encoded", first)
+				"--columns key,value,offset,timestamp,headers, and --base64 value, or --base64 none if its values are not "+
+				"encoded", first)
 		}
+	}
+	if options.Base64 == nil {
+		return nil, errors.New("the sink's CSV does not show whether its values are encoded: pass --base64 value, or " +
+			"--base64 none if the sink's format.output.fields.value.encoding is none")
 	}
 	known := []string{keyField, valueField, "offset", timestampField, headersField}
 	if !slices.Contains(c.columns, valueField) ||
@@ -39,7 +44,7 @@ func newCells(options Options, start []byte) (*cells, error) {
 	return c, nil
 }
 
-// split takes an empty line for a tombstone, unless rows have commas.
+// split takes an empty line for a row, unless rows have commas.
 func (c *cells) split(text []byte, whole bool) cut {
 	next := splitSinkBytes(text, whole)
 	next.keep = len(c.columns) == 1
@@ -71,7 +76,8 @@ func (c *cells) read(line []byte, record *kgo.Record) (err error) {
 		case column == headersField:
 			record.Headers, err = cellHeaders(cell)
 		default:
-			if _, err := strconv.ParseUint(string(cell), 10, 63); err != nil {
+			record.Offset = parseOffset(cell)
+			if record.Offset < 0 {
 				return fmt.Errorf("%.60q is not an offset: check --columns", cell)
 			}
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/firnlog/firn/internal/records"
+	"github.com/firnlog/firn/internal/schema"
 )
 
 // The kinds of companions, as their names spell them.
@@ -32,13 +33,15 @@ type companion struct {
 type companionRow struct {
 	text    []byte // the raw row
 	key     []byte
+	shape   *schema.Binary // of key
 	headers []kgo.RecordHeader
 	err     error // why the row is malformed
 }
 
 // openCompanion opens a file that belongs to the file of values with the given name.
 func (r *Reader) openCompanion(in io.Reader, name, part string) (*companion, error) {
-	options := Options{Sink: r.options.Sink, Separator: r.options.Separator, Cache: r.options.Cache}
+	options := Options{Sink: r.options.Sink, Separator: r.options.Separator, Cache: r.options.Cache,
+		LocateBinary: r.options.LocateBinary}
 	c := &companion{name: "its " + part + " file", part: part, reader: newReader(options)}
 	format := sinkFormat{detect: true}
 	if named, ok := in.(interface{ Name() string }); ok {
@@ -92,9 +95,9 @@ func (c *companion) convert(raw *rawRow, row *Row) companionRow {
 	case c.reader.Format == Bytes:
 		converted.key = raw.text
 	case c.reader.Format == Parquet && bytes.HasPrefix(raw.text, []byte(`{"key":`)):
-		converted.key = row.Fields[0]
+		converted.key, converted.shape = row.Fields[0], row.Binary.Field(0)
 	default:
-		converted.key = contentOf(raw)
+		converted.key, converted.shape = contentOf(raw), row.Binary.Value
 	}
 	if converted.err != nil {
 		converted.err = fmt.Errorf("%s, %s %d: %w", c.name, c.reader.Unit(), raw.number, converted.err)
@@ -112,7 +115,7 @@ func (c *companion) addTo(value *rawRow) error {
 		return err
 	}
 	if c.part == keysPart {
-		value.record.Key = row.key
+		value.record.Key, value.keyShape = row.key, row.shape
 	} else {
 		value.record.Headers = row.headers
 	}
@@ -130,7 +133,7 @@ func (c *companion) tombstone(p *Piece) (rawRow, error) {
 	}
 	start := len(p.text)
 	p.text = append(p.text, row.text...)
-	return rawRow{text: p.text[start:], err: row.err, record: &kgo.Record{Key: row.key}}, nil
+	return rawRow{text: p.text[start:], err: row.err, record: &kgo.Record{Key: row.key}, keyShape: row.shape}, nil
 }
 
 // sinkHeaders parses a row of a .headers file: an array of objects with a key and a value. Except in Avro, the array is

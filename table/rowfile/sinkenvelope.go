@@ -29,7 +29,9 @@ const (
 type envelope struct {
 	members                     []string   // all that it may have
 	needs                       [][]string // all fields of one of these lists prove that it is one
+	offset                      string
 	timestamp, partition, topic string
+	valueAlone                  bool   // by default, it has nothing but the value
 	keyInBase64, valueInBase64  string // fields that are true if JSON has that part in Base64
 }
 
@@ -55,22 +57,32 @@ func (e *envelope) scan(text []byte) (w wrapped, ok bool) {
 	return w, ok
 }
 
-// proves reports whether text is an envelope that shows the other rows of its file to be envelopes.
-func (e *envelope) proves(text []byte) bool {
-	w, ok := e.scan(text)
-	return ok && slices.ContainsFunc(e.needs, func(fields []string) bool {
+// proves reports whether an envelope has fields that values do not have by chance.
+func (w *wrapped) proves() bool {
+	return slices.ContainsFunc(w.needs, func(fields []string) bool {
 		return !slices.ContainsFunc(fields, func(field string) bool { return w.get(field) == nil })
 	})
 }
 
-// wraps reports whether the first rows of a file are envelopes. Those before the proof must at least fit.
-func (e *envelope) wraps(rows []rawRow) bool {
+var errUnclearRows = errors.New("its rows may be envelopes, or values with a field named value: pass --sink-rows " +
+	"envelopes or --sink-rows values")
+
+// wraps reports whether the first rows of a file are envelopes. given is Options.SinkRows. Without it, one row must
+// prove that they are, or that they are not.
+func (e *envelope) wraps(rows []rawRow, given string) (_ bool, err error) {
+	if given != "" {
+		return given == Envelopes, nil
+	}
 	for _, raw := range rows {
-		if _, fits := e.scan(raw.text); jsonscan.Valid(raw.text) && (!fits || e.proves(raw.text)) {
-			return fits
+		switch w, fits := e.scan(raw.text); {
+		case !jsonscan.Valid(raw.text):
+		case !fits || w.proves():
+			return fits, nil
+		case w.get(valueField) != nil:
+			err = errUnclearRows
 		}
 	}
-	return false
+	return false, err
 }
 
 // get returns the raw value of a field, or nil.
@@ -91,9 +103,10 @@ func (w *wrapped) get(field string) []byte {
 func (e *envelope) unwrap(text, key, value []byte, record *kgo.Record) (err error) {
 	w, ok := e.scan(text)
 	if !ok || w.get(valueField) == nil {
-		return errors.New("it is not a record's envelope with a value, although the file begins with an envelope")
+		return errors.New("it is not a record's envelope with a value, although the file has envelopes")
 	}
 	record.Key, record.Value, record.Topic = key, value, string(textOf(w.get(e.topic)))
+	record.Offset = parseOffset(w.get(e.offset))
 	if string(w.get(e.keyInBase64)) == "true" {
 		record.Key, err = fromBase64(keyField, key)
 	}
@@ -132,6 +145,15 @@ func wrappedHeaders(text []byte) (headers []kgo.RecordHeader, err error) {
 		return sinkHeaders(text)
 	}
 	return headers, nil
+}
+
+// parseOffset returns -1 unless text is an offset.
+func parseOffset(text []byte) int64 {
+	offset, err := strconv.ParseUint(string(text), 10, 62)
+	if err != nil {
+		return -1
+	}
+	return int64(offset)
 }
 
 // sinkTime parses Unix milliseconds or RFC 3339. An empty text stands for a record without a timestamp.

@@ -29,7 +29,7 @@ func TestSinkHeadersOfTheTypeBytesKeepTheirContent(t *testing.T) {
 		{parquetOf(t, []mapped{{"v", map[string][]byte{"h": []byte("abc")}}}), "[{h abc}]"},
 		{parquetOf(t, []nested{{"v", members{"text", []byte("abc")}}}), "[{g text} {h abc}]"},
 	} {
-		r, err := OpenSink(strings.NewReader(c[0]), nil, nil, "o-0-0", Options{Sink: SinkLayouts()[1]})
+		r, err := OpenSink(strings.NewReader(c[0]), nil, nil, "o-0-0", Options{Sink: SinkLayouts()[1], SinkRows: Envelopes})
 		rows, err := describeRows(r, err, func(row *Row) string { return fmt.Sprintf("%s", row.Record.Headers) })
 		expectRows(t, rows, err, c[1], "")
 	}

@@ -25,6 +25,7 @@ type sinkFormat struct {
 	compressed bool   // the name says so, so that an empty file is truncated
 	snappy     bool   // the name says so
 	keys       bool   // it is a .keys file
+	empty      bool   // it is a wholeFile without bytes
 	cells      *cells // set if the content has shown that it is Aiven's CSV
 }
 
@@ -82,6 +83,7 @@ func (r *Reader) openSinkLines(in io.Reader) error {
 		r.Format, c.split, c.end, r.decode = JSON, values.split, values.end, fields.decodeSinkJSON
 	case text == wholeFile && len(start.text) == 0: // the sink writes nothing for null
 		r.Format, c.split, r.decode, start.text = JSONLines, splitSinkJSON, fields.decodeSinkJSON, []byte("null")
+		r.sink.empty = true
 	case text == wholeFile:
 		c.split = splitNowhere
 	case text == Bytes:
@@ -116,7 +118,7 @@ func (o *Options) sinkText(start sample) string {
 	case c != '[':
 		return JSONLines
 	}
-	if o.Sink.envelope.proves(first[1:]) || !jsonscan.Valid(first) {
+	if w, fits := o.Sink.envelope.scan(first[1:]); fits && w.get(valueField) != nil || !jsonscan.Valid(first) {
 		return JSON
 	}
 	return JSONLines

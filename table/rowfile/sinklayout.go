@@ -87,8 +87,10 @@ func SinkLayouts() []*SinkLayout {
 			path(Possible, dated, `^`+topic, `-`, `\d{1,10}`, `\d{1,20}`, day+extension),
 		},
 		envelope: &envelope{
-			members: []string{"key", "value", "headers", "offset", "timestamp"}, needs: [][]string{{"value"}},
-			timestamp: "timestamp",
+			members: []string{"key", "value", "headers", "offset", "timestamp"},
+			needs: [][]string{{"value", "offset", "key"}, {"value", "offset", "timestamp"}, {"value", "offset", "headers"},
+				{"value", "key", "headers"}},
+			offset: "offset", timestamp: "timestamp", valueAlone: true,
 		},
 	}, {
 		Name: "lenses", Maker: "Lenses", Naming: "TOPIC/PARTITION/OFFSET.EXT", LastOffset: true, AnyName: true,
@@ -103,7 +105,7 @@ func SinkLayouts() []*SinkLayout {
 			members: []string{"key", "value", "headers", "metadata", "keyIsArray", "valueIsArray"},
 			needs: [][]string{{"metadata.offset", "metadata.partition"}, {"key", "value", "headers"},
 				{"key", "keyIsArray"}, {"value", "valueIsArray"}},
-			timestamp: "metadata.timestamp", partition: "metadata.partition", topic: "metadata.topic",
+			offset: "metadata.offset", timestamp: "metadata.timestamp", partition: "metadata.partition", topic: "metadata.topic",
 			keyInBase64: "keyIsArray", valueInBase64: "valueIsArray",
 		},
 		texts: map[string]string{".text": Bytes, ".bytes": wholeFile, ".csv": CSV, "": JSONLines},

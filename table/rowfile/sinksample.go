@@ -3,34 +3,40 @@ package rowfile
 import (
 	"bytes"
 	"encoding/base64"
+	"errors"
 	"io"
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/firnlog/firn/internal/jsonscan"
 	"github.com/firnlog/firn/internal/records"
 )
 
 // SinkSample is what the first rows of a sink's file show.
 type SinkSample struct {
-	Fits    bool     // the rows are the sink's envelopes, or its lines of Base64
-	Records bool     // they are envelopes that ordinary data does not resemble
-	Timed   bool     // the sink has stored timestamps
-	Strings bool     // some bare values are JSON strings
-	Encoded []string // the parts of the records that may be either text or bytes in Base64
-	Raw     bool     // the values of Aiven's CSV are valid Base64, but look like words or numbers that are not encoded
-	Unsure  bool     // no value shows whether the values are in Base64, so another file may
+	Fits       bool     // the rows are the sink's envelopes, or its lines of Base64
+	Records    bool     // they are envelopes that ordinary data does not resemble
+	Timed      bool     // the sink has stored timestamps
+	Strings    bool     // some bare values are JSON strings
+	Encoded    []string // the parts of the records that may be either text or bytes in Base64
+	HasOffsets bool     // the sink has stored the offsets of the records
+	Unsure     bool     // no value shows whether the values are in Base64, so another file may
 }
 
 // SampleSink consumes the first rows of a Reader from OpenSink.
 func (r *Reader) SampleSink() (s SinkSample, err error) {
 	p := new(Piece)
 	if err := r.Next(p); err != nil {
+		s.Fits = errors.Is(err, errUnclearRows) && r.options.Sink.envelope.valueAlone
 		return s, err
 	}
-	var lines, keys, values, headers base64Guess
+	var keys, values, headers base64Guess
 	intact := true
+	r.options.EmptyValues = Tombstones     // either choice gives the same sample
 	_ = r.Decode(p, func(row *Row) error { // fails only if this function does
-		if lines.add(row.Text); row.Err != nil {
+		if row.Err != nil {
 			intact = false
 			return nil
 		}
@@ -38,31 +44,20 @@ func (r *Reader) SampleSink() (s SinkSample, err error) {
 		s.Timed = s.Timed || !row.Record.Timestamp.IsZero()
 		s.Strings = s.Strings || r.Format == JSONLines && row.Value != nil && row.Text[0] == '"'
 		keys.add(row.Record.Key)
-		if r.sink.cells == nil {
-			values.add(row.Record.Value)
-		} else { // the value is already decoded
-			values.add(base64.StdEncoding.AppendEncode(nil, row.Record.Value))
-		}
+		values.add(row.Record.Value)
+		s.HasOffsets = s.HasOffsets || row.Record.Offset >= 0
 		for _, header := range row.Record.Headers {
 			headers.add(header.Value)
 		}
 		return nil
 	})
 	if r.sink.cells != nil {
-		s.judgeCells(&r.options, intact, lines, values)
+		s.Fits = intact
 		return s, nil
 	}
 	s.Fits, s.Encoded = r.Dump, r.encodedParts(keys, values, headers)
 	s.Unsure = r.options.Base64 == nil && r.isUntyped() && !values.invalid && s.Encoded == nil
 	return s, nil
-}
-
-// judgeCells completes the sample of Aiven's CSV. Only padding or both cases show that its values are in Base64.
-func (s *SinkSample) judgeCells(options *Options, intact bool, lines, values base64Guess) {
-	s.Fits = intact && (options.Columns != nil || lines.isLikely())
-	if options.Base64 == nil {
-		s.Raw, s.Unsure = values.seen && !values.padded && !values.mixed, !values.seen
-	}
 }
 
 // encodedParts names the parts that look like Base64, unless the file or the options tell text from bytes.
@@ -112,15 +107,14 @@ func isBinaryText(text []byte) bool {
 	return !utf8.Valid(text) || bytes.ContainsFunc(text, func(r rune) bool { return r < '\t' })
 }
 
-// CountRows consumes a Reader from OpenSink. doubtful is the number of the first line that may be the rest of a value
-// with a line feed, or 0.
+// CountRows consumes a Reader from OpenSink. doubtful is the number of the first line that may be a part of a value
+// with a line feed, or 0. Only a JSON object or array shows where it ends.
 func (r *Reader) CountRows() (rows, doubtful int64, err error) {
 	p := new(Piece)
 	for err = r.Next(p); err == nil; err = r.Next(p) {
 		rows += int64(len(p.rows))
 		for i := 0; i < len(p.rows) && doubtful == 0 && r.Format == Bytes && r.options.Separator == nil; i++ {
-			text := p.rows[i].text
-			if len(text) == 0 && r.sink.cells == nil || len(text) > 0 && text[0] <= ' ' || isBinaryText(text) {
+			if !r.isWholeValue(p.rows[i].text) {
 				doubtful = p.rows[i].number
 			}
 		}
@@ -129,4 +123,16 @@ func (r *Reader) CountRows() (rows, doubtful int64, err error) {
 		err = nil
 	}
 	return rows, doubtful, err
+}
+
+func (r *Reader) isWholeValue(line []byte) bool {
+	record := kgo.Record{Value: line}
+	if c := r.sink.cells; c != nil {
+		record.Value = nil
+		if c.read(line, &record) != nil {
+			return false
+		}
+	}
+	first := jsonscan.ByteAt(record.Value, 0)
+	return record.Value == nil && r.sink.cells != nil || (first == '{' || first == '[') && jsonscan.Valid(record.Value)
 }

@@ -180,7 +180,7 @@ func TestATableIsTheSameHoweverItWasSaved(t *testing.T) {
 func TestWhatIsInDoubtIsKeptOrNamed(t *testing.T) {
 	for name, c := range map[string]textCase{
 		"an empty file":      {},
-		"only a header":      {content: header},
+		"only a header":      {content: header, options: Options{Name: "a.csv"}},
 		"bzip2":              {content: "\x42\x5a\x68\x39\x31\x41\x59\x26\x53\x59\xbf\x87\x40\x7f\x00\x00\x03\x59\x00\x00\x10\x00\x04\x30\x00\x30\x00\x20\x00\x30\xc0\x08\x69\xb2\x88\x23\x27\x8b\xb9\x22\x9c\x28\x48\x5f\xc3\xa0\x3f\x80", rows: `{"a":1,"b":2}`},
 		"an unknown charset": {content: encoded("latin1", plain), told: "line 2: it is not UTF-8: specify the file's encoding"},
 		"no header":          {content: body, told: "--columns"},
@@ -196,7 +196,7 @@ func TestWhatIsInDoubtIsKeptOrNamed(t *testing.T) {
 		"a decimal comma":    {content: "a;b\n1,5;x", rows: `{"a":"1,5","b":"x"}`, told: `"1,5" in line 2`},
 		"points, semicolons": {content: "a;b\n1.545;x", rows: `{"a":"1.545","b":"x"}`, told: "--decimal"},
 		"the wrong mark":     {content: "a;b\n1.5;x", options: Options{Decimal: ','}, rows: `{"a":"1.5","b":"x"}`, told: "stays text"},
-		"Namibia":            {content: "a,b,c,d\nNA,\"\",,\\N", rows: `{"a":"NA","b":"","c":null,"d":null}`},
+		"Namibia":            {content: "a,b,c,d\nNA,\"\",,\\N", options: Options{Name: "a.csv"}, rows: `{"a":"NA","b":"","c":null,"d":null}`},
 		"odd names":          {content: ",a,a\n0,1,2", rows: `{"column_1":0,"a":1,"a_2":2}`},
 		"inches":             {content: "a\tb\n\"x\" y\t5\"", rows: `{"a":"\"x\" y","b":"5\""}`, told: "stays text"},
 		"given types": {content: "a,b\n1,2\n3,x", options: Options{Types: map[string]Type{"": Text, "b": Number}},
@@ -282,10 +282,10 @@ func TestACutOffCSVRowStopsTheFileButAFooterDoesNot(t *testing.T) {
 		plain + "Bern,30\n": short, plain + "Source: census": short, plain + "Printed on May 1, 2026": short,
 		plain + "Total,3": short, numbers + "1 row selected.": short, numbers + "TRAILER,1": short, names + "(1 row)": short,
 	} {
-		if _, told := read(content, Options{}); !strings.Contains(told, want) {
+		if _, told := read(content, Options{Name: "a.csv"}); !strings.Contains(told, want) {
 			t.Errorf("%q: got %q, want %q", content, told, want)
 		}
-		if _, told := read(content, Options{RejectCutRow: true}); told == "" || strings.Contains(told, truncated) {
+		if _, told := read(content, Options{Name: "a.csv", RejectCutRow: true}); told == "" || strings.Contains(told, truncated) {
 			t.Errorf("%q with RejectCutRow: got %q", content, told)
 		}
 	}

@@ -6,8 +6,6 @@ import (
 	"os"
 	"strings"
 	"testing"
-
-	"github.com/firnlog/firn/internal/defect"
 )
 
 func TestGrownFileContinuesAndAnotherFirstRowIsNew(t *testing.T) {
@@ -20,6 +18,35 @@ func TestGrownFileContinuesAndAnotherFirstRowIsNew(t *testing.T) {
 		u.firn("import t today.csv --create --value n", 0, step.says)
 	}
 	u.has("t", "%v", "1\n2\n3\n2\n4\n")
+}
+
+func TestAFileThatStillHasItsFormerFirstRowIsRefused(t *testing.T) {
+	u := newUser(t)
+	const line = "import t report.csv --create --value n"
+	save(t, "report.csv", "n\n2\n1\n")
+	u.firn(line, 0)
+	save(t, "report.csv", "n\n") // a night on which the report has failed
+	u.firn(line, 0)
+	save(t, "report.csv", "n\n"+strings.Repeat("3\n", 10_000)+"2\n")
+	for _, flag := range []string{"", " --dry-run", " --accept-changes"} {
+		u.firn(line+flag, 1, "report.csv: line 10002 was the first row", "--rotated", "--snapshots")
+	}
+	u.has("t", "%v", "2\n1\n")
+	save(t, "report.csv", "n\n3\n2\n")
+	u.firn(line+" --rotated", 0, "imported 2 records")
+	u.firn(line, 0, "imported 0 records")
+	save(t, "report.csv", "n\n4\n3\n")
+	u.firn(line, 1, "line 3 was the first row")
+	u.firn(line+" --snapshots", 0, "imported 2 records")
+}
+
+func TestADailyFileMayHaveTheFirstRowsOfOlderDays(t *testing.T) {
+	u := newUser(t)
+	for _, day := range []string{"n\n1\n", "n\n2\n", "n\n3\n1\n", "n\n4\n1\n2\n"} {
+		save(t, "today.csv", day)
+		u.firn("import t today.csv --create --value n", 0)
+	}
+	u.has("t", "%v", "1\n2\n3\n1\n4\n1\n2\n")
 }
 
 func TestChangedRowsAreRefusedWithTheChoices(t *testing.T) {
@@ -173,13 +200,12 @@ func TestFinishedFileOfAnEarlierReleaseContinuesAfterItsRotation(t *testing.T) {
 }
 
 func TestFinishedFileOfAnEarlierReleaseContinuesUnderAnotherName(t *testing.T) {
-	if defect.Expect(t, "a position of 0.7 has no first row to find its file by", `imported 3 records`) {
-		return
-	}
 	s := newSite(t)
 	s.finishedBy07("t", "n\n1\n2\n")
 	save(t, "g.csv", "n\n1\n2\n3\n")
-	s.firn("import t g.csv --value n", 0, "imported 1 record")
+	save(t, "a.csv", "n\n1\n5\n")
+	s.firn("import t a.csv g.csv --value n", 0, "imported 3 records")
+	s.has("t", "%v", "1\n2\n1\n5\n3\n")
 }
 
 func TestFinishedFileOfAnEarlierReleaseContinuesOrIsRefused(t *testing.T) {

@@ -36,8 +36,9 @@ type chunk struct {
 
 // rowEnd is the number of a record's row, with the checksum of its chunk's rows up to it.
 type rowEnd struct {
-	row int64
-	sum uint32
+	row    int64
+	sum    uint32
+	origin origin
 }
 
 // split removes the first rows from the chunk, until their records have room bytes, and returns them. If that takes all
@@ -57,8 +58,8 @@ func (c *chunk) split(room int64) *chunk {
 	rejected, _ := slices.BinarySearchFunc(c.rejected, end.row, func(r rejectedRow, row int64) int {
 		return cmp.Compare(r.number(), row)
 	})
-	head := &chunk{in: c.in, records: c.records[:n], bytes: bytes, rejected: c.rejected[:rejected], last: end.row,
-		sum: end.sum, firstSum: c.firstSum, firstRecord: c.firstRecord, first: c.first, shared: true}
+	head := &chunk{in: c.in, records: c.records[:n], ends: c.ends[:n], bytes: bytes, rejected: c.rejected[:rejected],
+		last: end.row, sum: end.sum, firstSum: c.firstSum, firstRecord: c.firstRecord, first: c.first, shared: true}
 	c.records, c.ends, c.bytes, c.rejected = c.records[n:], c.ends[n:], c.bytes-bytes, c.rejected[rejected:]
 	c.sum, c.first, c.shared = c.sum-end.sum, false, true
 	for i := range c.ends {
@@ -149,7 +150,8 @@ func (s *sender) decode(c *chunk) {
 		if len(c.records) == 0 && len(c.rejected) < openingRows {
 			c.firstRecord = textSum(castagnoli, row)
 		}
-		c.records, c.ends, c.bytes = with, append(c.ends, rowEnd{row.Number, c.sum}), c.bytes+records.Size(record)
+		c.records, c.bytes = with, c.bytes+records.Size(record)
+		c.ends = append(c.ends, rowEnd{row.Number, c.sum, in.originOf(row)})
 		return s.checkDumpTopic(in, row)
 	})
 	c.err = cmp.Or(c.err, s.checkFields(in, &fields))

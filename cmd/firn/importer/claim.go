@@ -156,6 +156,7 @@ func (j *job) settleProgress(p *producer, pages, used []*page) error {
 	if err := j.checkLosses(p, withUsers(used)); err != nil {
 		return err
 	}
+	j.sinkOrder = storedOrder(pages)
 	if !j.resuming {
 		j.noteUnmatched(pages)
 	}

@@ -66,7 +66,7 @@ func TestValuesInDoubtAreCounted(t *testing.T) {
 	u := newUser(t)
 	u.stdin = "n\tnote\n1\ta\\nb\nx\tc\\nd\ny\t\nz\t\n"
 	var result imported
-	out := u.firn("import t - --create --types n=number -f json", 0, `"x" in line 3`, "3 times in total", "--escape backslash")
+	out := u.firn("import t - --create --input-format csv --types n=number -f json", 0, `"x" in line 3`, "3 times in total", "--escape backslash")
 	if err := json.Unmarshal([]byte(out), &result); err != nil {
 		t.Fatal(err)
 	}

@@ -30,6 +30,7 @@ func (j *job) loadSchemas(session *cli.Session) (err error) {
 		return err
 	}
 	e.spare, j.reading.Declared = slices.Clone(j.mapping.fields), map[string]rowfile.Declared{}
+	j.reading.LocateBinary = e.keys != nil || e.values != nil
 	if e.keys != nil && j.key == "" {
 		e.spare = slices.AppendSeq(e.spare, maps.Keys(e.keys.Fields()))
 		declare(j.reading.Declared, e.keys)
@@ -72,6 +73,10 @@ func (m *mapping) encode(in *input, row *rowfile.Row, record *kgo.Record) (err e
 		return nil
 	}
 	encode := e.values.EncodeRow
+	dialect.Binary = row.Binary.Value
+	if m.value != noField {
+		dialect.Binary = row.Binary.Field(m.value)
+	}
 	if m.value != noField || format == rowfile.Lines ||
 		(row.Record != nil || in.sink != nil) && !bytes.HasPrefix(record.Value, []byte("{")) {
 		encode = e.values.EncodeText
@@ -85,6 +90,10 @@ func (m *mapping) encode(in *input, row *rowfile.Row, record *kgo.Record) (err e
 
 func (m *mapping) encodeKey(in *input, row *rowfile.Row, record *kgo.Record, dialect schema.Dialect) (err error) {
 	keys := m.schemas.keys
+	dialect.Binary = row.Binary.Key
+	if m.key != noField {
+		dialect.Binary = row.Binary.Field(m.key)
+	}
 	switch {
 	case keys == nil:
 		return nil
@@ -95,6 +104,7 @@ func (m *mapping) encodeKey(in *input, row *rowfile.Row, record *kgo.Record, dia
 	case len(keys.Fields()) == 0:
 		return errors.New("the key's schema has no fields to take from the row: name the key with --key")
 	default:
+		dialect.Binary = row.Binary.Value
 		record.Key, err = keys.EncodeFieldsOf(row.Value, dialect)
 	}
 	if err != nil {

@@ -1,14 +1,13 @@
 package importer
 
 import (
+	"encoding/binary"
 	"os"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/parquet-go/parquet-go"
-
-	"github.com/firnlog/firn/internal/defect"
 )
 
 func newRegistryUser(t *testing.T) *user { return newUser(t, "firn.registry.listener=127.0.0.1:0") }
@@ -143,14 +142,68 @@ func TestNumbersForTimesFollowTheTimeFormat(t *testing.T) {
 }
 
 func TestABinaryColumnGivesAStringFieldItsText(t *testing.T) {
-	if defect.Expect(t, "a row does not show which of its strings are Base64", `aGk=`) {
-		return
-	}
 	u := newRegistryUser(t)
-	u.register("s", "a.avsc", avroRecord(`{"name":"Name","type":"string"}`))
-	if err := parquet.WriteFile("a.parquet", []struct{ Name []byte }{{[]byte("hi")}}); err != nil {
+	type place struct{ City []byte }
+	type row struct {
+		Name, Raw []byte
+		Text      string
+		Place     place
+		Tags      [][]byte `parquet:"Tags,list"`
+		Extra     map[string][]byte
+	}
+	hi := []byte("hi")
+	good := row{hi, hi, "aGk=", place{[]byte("Oslo")}, [][]byte{hi}, map[string][]byte{"k": hi}}
+	bad := good
+	bad.Place.City = []byte{0xff}
+	if err := parquet.WriteFile("a.parquet", []row{good, bad}); err != nil {
 		t.Fatal(err)
 	}
-	u.firn("import t a.parquet --create --schema s", 0)
-	u.hasDecoded("t", `NULL|{"Name":"hi"}`+"\n")
+	u.register("avro", "a.avsc", avroRecord(`{"name":"Name","type":["null","long","string"]},{"name":"Raw","type":"bytes"},
+		{"name":"Text","type":"string"},
+		{"name":"Place","type":{"type":"record","name":"P","fields":[{"name":"City","type":"string"}]}},
+		{"name":"Tags","type":{"type":"array","items":"string"}},{"name":"Extra","type":{"type":"map","values":"string"}}`))
+	u.register("protobuf", "a.proto", `syntax = "proto3"; message R { message P { string City = 1; } string Name = 1;
+		bytes Raw = 2; string Text = 3; P Place = 4; repeated string Tags = 5; map<string, string> Extra = 6; }`)
+	u.register("json", "a.json", `{"type":"object","properties":{"Name":{"type":"string"},
+		"Raw":{"type":"string","contentEncoding":"base64"},"Place":{"properties":{"City":{"type":"string"}}},
+		"Tags":{"type":"array","items":{"type":"string"}},"Extra":{"type":"object","additionalProperties":{"type":"string"}}}}`)
+	const rest = `"Text":"aGk=","Place":{"City":"Oslo"},"Tags":["hi"],"Extra":{"k":"hi"}}` + "\n"
+	for name, start := range map[string]string{
+		"avro": `{"Name":"hi","Raw":"hi",`, "protobuf": `{"Name":"hi","Raw":"aGk=",`, "json": `{"Name":"hi","Raw":"aGk=",`,
+	} {
+		u.firn("import "+name+" a.parquet --create --schema "+name, 3, "row 2", "field City", "not UTF-8")
+		u.hasDecoded(name, "NULL|"+start+rest)
+	}
+
+	u.register("text", "a.avsc", `"string"`)
+	u.register("name", "a.avsc", avroRecord(`{"name":"Name","type":"string"}`))
+	u.firn("import fields a.parquet --create --key Name --key-schema text --value Place.City --schema text", 3)
+	u.hasDecoded("fields", `"hi"|"Oslo"`+"\n")
+	u.firn("import row a.parquet --create --key-schema name --value Text", 0)
+	u.hasDecoded("row", strings.Repeat(`{"Name":"hi"}|aGk=`+"\n", 2))
+}
+
+func TestAvroBytesGiveAStringFieldTheirText(t *testing.T) {
+	u := newRegistryUser(t)
+	sized := func(text string) string { return string(binary.AppendVarint(nil, int64(len(text)))) + text }
+	container := func(schema string, rows ...string) string {
+		marker := strings.Repeat("m", 16)
+		return "Obj\x01\x02" + sized("avro.schema") + sized(schema) + "\x00" + marker +
+			string(binary.AppendVarint(nil, int64(len(rows)))) + sized(strings.Join(rows, "")) + marker
+	}
+	const asBytes, asString = "\x00", "\x02"
+	value := avroRecord(`{"name":"city","type":["bytes","string"]}`)
+	u.register("s", "a.avsc", avroRecord(`{"name":"city","type":"string"}`))
+	save(t, "a.avro", container(value, asBytes+sized("Oslo"), asString+sized("T3Nsbw=="), asBytes+sized("\xff")))
+	u.firn("import t a.avro --create --schema s", 3, "row 3", "not UTF-8")
+	u.hasDecoded("t", `NULL|{"city":"Oslo"}`+"\n"+`NULL|{"city":"T3Nsbw=="}`+"\n")
+
+	save(t, "connect/o+0+0000000000.avro", container(value, asBytes+sized("Oslo")))
+	save(t, "connect/o+0+0000000000.keys.avro", container(value, asBytes+sized("Rome")))
+	save(t, "aiven/o-0-0", container(`{"type":"record","name":"E","fields":[{"name":"key","type":`+value+
+		`},{"name":"value","type":"R"},{"name":"offset","type":"long"}]}`, asBytes+sized("Rome")+asBytes+sized("Oslo")+"\x00"))
+	for _, sink := range []string{"connect", "aiven"} {
+		u.firn("import "+sink+" "+sink+" --create --schema s --key-schema s", 0)
+		u.hasDecoded(sink, `{"city":"Rome"}|{"city":"Oslo"}`+"\n")
+	}
 }

@@ -82,8 +82,8 @@ func Command() *cobra.Command {
 			"After a failure, run the same command again: it resumes where it stopped, and read_committed\n" +
 			"consumers see each row once. The cluster recognizes a file by its content, and an object by its key,\n" +
 			"size and ETag, as long as the topic exists (Apache Kafka: for a week after the last run that named it).\n" +
-			"A file that has grown continues, and one with another first row is new. If imported rows have changed,\n" +
-			"the command stops and names the choices. Imports from standard input or a pipe cannot resume.\n\n" +
+			"A file that has grown continues, and one without its former first row is new. If imported rows have\n" +
+			"changed or moved, the command stops and names the choices. Standard input and pipes cannot resume.\n\n" +
 			"Invalid rows go to FILE.rejected with the reason, and the exit status is 3.",
 		Example: "  firn consume flights --fields time,tail,from,to -f csv >routes.csv\n" +
 			"  firn import routes routes.csv --create --key tail --time time\n" +
@@ -132,9 +132,13 @@ func (r *request) addReadingFlags(flags *pflag.FlagSet) {
 		"auto; connect, aiven or lenses for the S3 sink of Confluent, Aiven or Lenses; dump for the output of "+
 			"firn consume -f json or kcat -J; or plain to take each row as a value")
 	flags.StringSliceVar(&r.reading.Base64, "base64", nil,
-		"S3 sink: the parts that it wrote in Base64, of key, value and headers, or none (default all in Aiven's CSV)")
+		"S3 sink: the parts that it wrote in Base64, of key, value and headers, or none")
 	flags.StringVar(&r.separator, "separator", "",
-		`S3 sink: its format.bytearray.separator, such as '\r\n' (default a line feed outside indented JSON)`)
+		`S3 sink: its format.bytearray.separator, such as '\r\n' (required unless values are JSON or have keys)`)
+	flags.StringVar(&r.reading.SinkRows, "sink-rows", "",
+		"S3 sink of Aiven or Lenses: envelopes or values (default what the first rows prove)")
+	flags.StringVar(&r.reading.EmptyValues, "empty-values", "",
+		"S3 sink: tombstones or keep, for the empty values of Aiven's CSV and Lenses' .bytes files")
 	flags.StringVar(&r.reading.Format, "input-format", "",
 		"csv, jsonl, json, or lines to take each line as a value (default detected from the content and the name)")
 	flags.StringVar(&r.encoding, "encoding", "",
@@ -180,8 +184,8 @@ func (r *request) addSendingFlags(flags *pflag.FlagSet) {
 	flags.Int16VarP(&r.replicas, "replicas", "r", -1, "with --create: replication factor; -1 for the cluster's default")
 	flags.StringArrayVarP(&r.settings, "config", "c", nil, "with --create: topic setting KEY=VALUE (repeatable)")
 	flags.BoolVar(&r.force, "force", false,
-		"import even if the first rows are all invalid, or the topic would delete the records immediately or overwrite "+
-			"their timestamps")
+		"import even if the first rows are all invalid, the offsets of a sink's files overlap, or the topic would delete "+
+			"the records immediately or overwrite their timestamps")
 	flags.StringVar(&r.id, "id", "", "name of this import; use a new name to import the same file again")
 	flags.StringVar(&r.rejected, "rejected", "",
 		"directory for the files of rejected rows (default next to each file, or the working directory)")

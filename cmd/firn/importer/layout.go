@@ -42,6 +42,12 @@ func (r *request) settleLayout() (err error) {
 			return fmt.Errorf("unknown --base64 %q: use key, value, headers or none", part)
 		}
 	}
+	if rows := r.reading.SinkRows; rows != "" && rows != rowfile.Envelopes && rows != rowfile.BareValues {
+		return fmt.Errorf("unknown --sink-rows %q: use envelopes or values", rows)
+	}
+	if empty := r.reading.EmptyValues; empty != "" && empty != rowfile.Tombstones && empty != rowfile.KeepEmpty {
+		return fmt.Errorf("unknown --empty-values %q: use tombstones or keep", empty)
+	}
 	if r.separator == "" {
 		return nil
 	}
@@ -86,8 +92,9 @@ func (j *job) chooseLayout(ctx context.Context) (err error) {
 	case err != nil:
 	case sink != nil:
 		return j.useSink(ctx, sink)
-	case j.reading.Base64 != nil || j.reading.Separator != nil:
-		return errors.New("--base64 and --separator apply only to the files of an S3 sink: name it with --layout")
+	case j.reading.Base64 != nil || j.reading.Separator != nil || j.reading.SinkRows != "" || j.reading.EmptyValues != "":
+		return errors.New("--base64, --separator, --sink-rows and --empty-values apply only to the files of an S3 sink: " +
+			"name it with --layout")
 	case j.layout == autoLayout:
 		j.reading.Dumps = rowfile.DetectDumps
 	case j.layout == dumpLayout:

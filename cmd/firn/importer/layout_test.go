@@ -146,7 +146,7 @@ func TestLayoutDoesNotDependOnTheRecordsOfTheTopic(t *testing.T) {
 	s.firn("topic create t -c retention.ms=-1", 0)
 	s.must(s.client.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Value: []byte("live")}).FirstErr())
 	save(t, "dump", dumpedRow("x", 1))
-	save(t, sinkName("a", 0, 0, ".bin"), "v2\n")
+	save(t, sinkName("a", 0, 0, ".json"), `"v2"`+"\n")
 	s.firn("import t dump", 0, "layout dump")
 	s.firn("import t topics", 0, "layout connect")
 	s.firn("import t dump --id again --value offset", 1, "--layout dump", "--layout plain")

@@ -14,6 +14,8 @@ type placement struct {
 	// changed is true if the entry is that of other content, of which the input may be a repaired or grown version.
 	changed bool
 	start   progress // where this run takes the input up
+	// formerFirsts has the progress.first of a new input's predecessors at its path.
+	formerFirsts []uint32
 }
 
 // begin starts the input at its entry's progress.
@@ -78,7 +80,7 @@ func indexEntries(pages []*page) entryIndex {
 	add := func(key fingerprint, e storedEntry) { index[key] = append(index[key], e) }
 	for _, g := range pages {
 		for _, e := range g.entries {
-			e.user, e.replaced = nil, false
+			e.user, e.replaced, e.succeeded = nil, false, false
 			if add(fingerprint{content: e.content, variant: e.variant}, storedEntry{g, e}); e.path != [5]byte{} {
 				add(fingerprint{path: e.path}, storedEntry{g, e})
 			}
@@ -156,6 +158,9 @@ func (j *job) match(ctx context.Context, pages []*page) (used []*page, err error
 		in.begin()
 		use(in.page)
 	}
+	for _, g := range j.supersede(index) {
+		use(g)
+	}
 	return used, nil
 }
 
@@ -231,12 +236,13 @@ func (j *job) matchChanged(ctx context.Context, index entryIndex, inputs []*inpu
 
 // matchRenamed looks for files that have both another path and other content, as after the rotation of a log, or a
 // repair on another machine. Such a file begins with the committed rows of an entry that no input has. It waits for the
-// survey, which reads the first rows of many files anyway.
+// survey, which reads the first rows of many files anyway. An entry without a first row, as those of 0.7, is compared
+// with every new local file.
 func (j *job) matchRenamed(ctx context.Context, pages []*page) error {
 	missing := map[uint32][]storedEntry{}
 	for _, g := range pages {
 		for _, e := range g.entries {
-			if key := cmp.Or(e.first, e.head); j.surveyed && e.user == nil && key != 0 && j.mayContinue(e) {
+			if key := cmp.Or(e.first, e.head); j.surveyed && e.user == nil && j.mayContinue(e) {
 				missing[key] = append(missing[key], storedEntry{g, e})
 			}
 		}
@@ -251,7 +257,7 @@ func (j *job) matchRenamed(ctx context.Context, pages []*page) error {
 	alike := map[*input][]storedEntry{}
 	for _, in := range inputs {
 		found, err := j.compare(ctx, in, func() (entries []storedEntry) {
-			for _, key := range append([]uint32{in.opening.head}, in.opening.texts...) {
+			for _, key := range append([]uint32{0, in.opening.head}, in.opening.texts...) {
 				entries = append(entries, missing[key]...)
 			}
 			return slices.DeleteFunc(entries, func(e storedEntry) bool {
@@ -267,7 +273,8 @@ func (j *job) matchRenamed(ctx context.Context, pages []*page) error {
 	// Files with different names may well share a first row. But one with rejected rows is likely to be corrected.
 	for _, in := range j.unplaced() {
 		in.takeChanged(slices.DeleteFunc(alike[in], func(e storedEntry) bool {
-			return e.user != nil || e.reopened().rejected == 0 || j.snapshots || j.rotated
+			unknown := e.first == 0 && e.head == 0
+			return e.user != nil || unknown || e.reopened().rejected == 0 || j.snapshots || j.rotated
 		}))
 	}
 	return nil

@@ -31,6 +31,7 @@ type progress struct {
 	sum               uint32 // the checksum of the rows up to it
 	head              uint32 // the checksum of the first row, which finds a repaired file under another name
 	first             uint32 // the textSum of the first row that became a record; 0 if it is unknown
+	origin            origin // of the last record, if a sink has stored its offset
 	records, rejected int64
 	rejectedBytes     int64 // the size of the file of rejected rows
 	// cut is true if the last row read was rejected. It may be the beginning of a row in a truncated file, so it counts
@@ -58,6 +59,8 @@ type entry struct {
 	format   string // empty until a row has been read
 	user     *input // the input of this run that has the entry, or nil
 	replaced bool   // this run has a newer snapshot at the entry's path, and removes the entry
+	// superseded is true if an earlier run has found a new file at the entry's path, and succeeded if this run has.
+	superseded, succeeded bool
 }
 
 // page is a ledger with the entries of several inputs. Only the run that its position names as the owner may write to
@@ -95,7 +98,10 @@ func (g *page) prepare(run string) *ledger {
 	}
 	next := position{Version: pageVersion, Layout: g.layout, Done: true, storedMapping: g.mapping}
 	var files, firsts []byte
-	for _, e := range g.entries {
+	for i, e := range g.entries {
+		if e.succeeded || e.superseded && e.user == nil {
+			next.Superseded |= 1 << i
+		}
 		if !e.done && e.user != nil {
 			next.Owner = run
 		}
@@ -105,6 +111,7 @@ func (g *page) prepare(run string) *ledger {
 	if slices.ContainsFunc(g.entries, func(e *entry) bool { return e.first != 0 }) {
 		next.Firsts = base64.RawStdEncoding.EncodeToString(firsts)
 	}
+	next.Origins = encodeOrigins(g.entries)
 	next.row, next.Marked, next.Files = next.Records, next.Records, base64.RawStdEncoding.EncodeToString(files)
 	g.next = next
 	return g.ledger
@@ -180,12 +187,46 @@ func parseEntries(at position) (entries []*entry, err error) {
 		if len(firsts) >= 4 {
 			e.first, firsts = binary.BigEndian.Uint32(firsts), firsts[4:]
 		}
+		e.superseded = at.Superseded&(1<<len(entries)) != 0
 		entries = append(entries, e)
 	}
-	if !valid {
+	if !valid || !parseOrigins(at.Origins, entries) {
 		return nil, errInvalidPage
 	}
 	return entries, nil
+}
+
+// encodeOrigins returns position.Origins. It has the origin of each entry, but only the highest of each partition.
+func encodeOrigins(entries []*entry) string {
+	highest := storedOrder([]*page{{entries: entries}})
+	if len(highest) == 0 {
+		return ""
+	}
+	var data []byte
+	for _, e := range entries {
+		if e.origin.end == 0 || e.origin.end < highest[e.origin.log] {
+			data = append(data, 0)
+		} else {
+			data = binary.BigEndian.AppendUint32(binary.AppendUvarint(data, uint64(e.origin.end)), e.origin.log)
+		}
+	}
+	return base64.RawStdEncoding.EncodeToString(data)
+}
+
+// parseOrigins reports whether text is valid.
+func parseOrigins(text string, entries []*entry) bool {
+	rest, err := base64.RawStdEncoding.DecodeString(text)
+	for i := 0; i < len(entries) && len(rest) > 0; i++ {
+		end, n := binary.Uvarint(rest)
+		if n <= 0 || end > 0 && len(rest) < n+4 {
+			return false
+		}
+		rest = rest[n:]
+		if end > 0 {
+			entries[i].origin, rest = origin{binary.BigEndian.Uint32(rest), int64(end)}, rest[4:]
+		}
+	}
+	return err == nil
 }
 
 // topicPrefix begins the names of all pages of the topic, and scope those with this --id.

@@ -26,6 +26,25 @@ func TestPageKeepsTheFormatOfItsOptionalFields(t *testing.T) {
 	}
 }
 
+// Release 0.8 ignores these fields.
+func TestPageKeepsTheFormatOfOriginsAndSupersededEntries(t *testing.T) {
+	entries := []*entry{{}, {progress: progress{origin: origin{0x01020304, 300}}, superseded: true}}
+	g := &page{ledger: new(ledger), entries: entries, layout: "aiven"}
+	golden, _ := os.ReadFile("testdata/page-v2-origins.golden")
+	if got := g.prepare("").next.metadata(nil)[0] + "\n"; got != string(golden) {
+		t.Error(got)
+	}
+	at, err := parsePosition(0, string(golden), pageVersion)
+	parsed, _ := parseEntries(at)
+	if err != nil || !slices.EqualFunc(parsed, entries, func(a, b *entry) bool { return *a == *b }) {
+		t.Errorf("%+v, %v", at, err)
+	}
+	at.Origins = at.Origins[:4]
+	if _, err := parseEntries(at); err == nil {
+		t.Error("truncated origins are accepted")
+	}
+}
+
 func TestPageKeepsItsFormat(t *testing.T) {
 	golden, err := os.ReadFile("testdata/page-v2.golden")
 	if err != nil {
@@ -61,14 +80,27 @@ func TestPageKeepsItsFormat(t *testing.T) {
 }
 
 func TestPageFitsTheDefaultMetadataSize(t *testing.T) {
+	const rows, sinkRows = 1<<28 - 1, 1<<21 - 1
+	var large, sinks []*entry
+	for i := range uint32(pageFiles) {
+		e := entry{fingerprint: fingerprint{variant: [4]byte{1}}, user: new(input), succeeded: true}
+		e.progress = progress{done: true, first: 1, row: 2 * rows, records: rows, rejected: rows, rejectedBytes: rows}
+		large = append(large, new(e))
+		e.progress = progress{done: true, first: 1, row: sinkRows + 100, records: sinkRows, rejected: 100,
+			rejectedBytes: 10_000, origin: origin{i, 1e12}}
+		sinks = append(sinks, new(e))
+	}
+	checkPageSize(t, large)
+	checkPageSize(t, sinks)
+}
+
+func checkPageSize(t *testing.T, entries []*entry) {
 	const rows = 1<<28 - 1
-	large := &entry{fingerprint: fingerprint{variant: [4]byte{1}}, user: new(input),
-		progress: progress{done: true, first: 1, row: 2 * rows, records: rows, rejected: rows, rejectedBytes: rows}}
 	wide := marks{}
 	for partition := range int32(pageMarks + 1) {
 		wide[10_000+partition] = mark{1e12, 1e12, math.MaxInt32}
 	}
-	g := &page{ledger: new(ledger), entries: slices.Repeat([]*entry{large}, pageFiles), layout: keptPlainLayout}
+	g := &page{ledger: new(ledger), entries: entries, layout: keptPlainLayout}
 	g.mapping = storedMapping{strings.Repeat("x", mappingBytes), math.MaxInt32}
 	g.entries[0] = &entry{user: new(input), progress: progress{row: rows, records: rows}}
 	run := (&job{request: new(request)}).nameRun()

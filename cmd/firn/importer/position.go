@@ -39,6 +39,9 @@ type position struct {
 	Layout layout `json:"layout,omitempty"`
 	Files  string `json:"files,omitempty"`
 	Firsts string `json:"firsts,omitempty"` // apart from Files, so that 0.7 can read those
+	// Origins and Superseded have these fields of the entries, and are apart from Files so that 0.8 can read those.
+	Origins    string `json:"origins,omitempty"`
+	Superseded uint64 `json:"superseded,omitempty"`
 	storedMapping
 }
 

@@ -47,6 +47,7 @@ type job struct {
 	found      layout             // the layout in which the inputs are read; empty while that is open
 	example    *input             // the input that has decided between plain and dump
 	sinkSample rowfile.SinkSample // of the first file of a sink that is still to be sent
+	sinkOrder  sinkOrder          // of the records that are committed or sent
 	dumpTopic  atomic.Pointer[string]
 	sizing     bool // the partitions that the rows name decide those of a new topic
 	samples    rowfile.Samples
@@ -63,6 +64,7 @@ func (j *job) run(ctx context.Context) (*imported, error) {
 			in.close()
 		}
 	}()
+	j.sinkOrder = sinkOrder{}
 	j.noted, j.recovery = map[string]bool{}, newRecovery(j.sending.Timeout)
 	j.sent.ByPartition = map[int32]int64{}
 	j.addDirectoryFields(j.inputs)
@@ -160,6 +162,12 @@ func (j *job) examine(ctx context.Context, reader *producer, exists bool) (h his
 	j.found = cmp.Or(j.found, plainLayout) // it is empty if no file has rows
 	j.surveyed = true
 	if h.used, err = j.match(ctx, h.pages); err != nil {
+		return h, found, err
+	}
+	if err := j.checkReplaced(ctx); err != nil {
+		return h, found, err
+	}
+	if err := j.checkOrder(ctx, h.pages); err != nil {
 		return h, found, err
 	}
 	j.noteLayout()

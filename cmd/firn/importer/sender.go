@@ -203,6 +203,11 @@ func (s *sender) advance(c *chunk) (progress, error) {
 	if err := cmp.Or(c.err, s.topic.rejectSize(s.sent.bytes+s.pending+c.bytes)); err != nil {
 		return at, err
 	}
+	last, err := s.followChunk(c, at.origin)
+	if err != nil {
+		return at, err
+	}
+	at.origin = last
 	if c.first {
 		at.head, at.first = c.firstSum, c.firstRecord
 	}

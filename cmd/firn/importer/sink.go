@@ -31,6 +31,9 @@ func (j *job) useSink(ctx context.Context, sink *rowfile.SinkLayout) (err error)
 		return errors.New("an earlier release has begun to import these files as plain rows: pass --layout plain " +
 			"to continue, or import them into a new topic")
 	}
+	if j.found == connectLayout && j.reading.SinkRows == rowfile.Envelopes {
+		return errors.New("--sink-rows envelopes does not apply to the files of Confluent's sink, which have only values")
+	}
 	_, _, evidence := j.likeliestSink([]*rowfile.SinkLayout{sink})
 	other, in, most := j.likeliestSink(j.sinkLayouts())
 	if evidence == rowfile.NoEvidence && most >= rowfile.Likely {

@@ -38,22 +38,23 @@ func TestSinksComeBackWithAllThatTheirFilesHave(t *testing.T) {
 		lenses = `{"headers":{"h":1},"metadata":{"partition":1,"offset":0,"topic":"o","timestamp":1700000000000},"value":"eyJuIjoxfQ==","valueIsArray":true,"key":"a"}` +
 			"\n" + `{"headers":{},"metadata":{"partition":1,"offset":1,"topic":"o"},"value":null,"key":"YQ==","keyIsArray":true}` + "\n"
 	)
+	const encoded = "--base64 value --empty-values tombstones"
 	value := inBase64(`{"n":1}`)
 	cells := "YQ==," + value + ",0,1700000000000,aA==:MQ==;\nYQ==,,1,,"
 	u := newUser(t)
 	for i, c := range []struct{ name, content, flags, refusal, want string }{
-		{"o-1-0.gz", zipped(value + "\n"), "", "", bare},
-		{"o-1-0.snappy", string(xerial.Encode(nil, []byte(value+"\n"))), "", "", bare},
-		{"o-1-0", cells, "--columns key,value,offset,timestamp,headers", "--columns", whole},
-		{"o-1-0", "YQ==,x,y", "--layout aiven --columns key,value --base64 none", "--layout aiven", `NOW "a","x,y",[]` + "\n"},
+		{"o-1-0.gz", zipped(value + "\n"), encoded, "--base64 value", bare},
+		{"o-1-0.snappy", string(xerial.Encode(nil, []byte(value+"\n"))), encoded, "--base64 none", bare},
+		{"o-1-0", cells, encoded + " --columns key,value,offset,timestamp,headers", "--columns", whole},
+		{"o-1-0", "YQ==,x,y", `--layout aiven --columns key,value --base64 none --separator \n`, "--layout aiven", `NOW "a","x,y",[]` + "\n"},
 		{"o-1-0.gz", zipped(aiven), "", "", whole},
 		{"o-1-0.jsonl", aiven + "\n", "", "", whole},
 		{"o-1-7-20200301.gz", zipped(aiven), "", "", whole},
-		{"o-1-5000-2020030123.gz", zipped(value + "\n"), "", "", bare},
+		{"o-1-5000-2020030123.gz", zipped(value + "\n"), encoded, "", bare},
 		{"o-1-20200301.gz", zipped(aiven), "", "", whole},
 		{"o-0000000001-00000000000000000000", "[\n" + strings.Replace(aiven, "\n", ",\n", 1) + "\n]", "", "", whole},
 		{"o-1-0", `{"n":1}` + "\nnull", "--layout aiven", "--layout plain", bare},
-		{"o-1-0", `{"value":"` + value + `"}` + "\n" + `{"value":null}`, "--base64 value", "--base64 none", bare},
+		{"o-1-0", `{"value":"` + value + `"}` + "\n" + `{"value":null}`, "--base64 value --sink-rows envelopes", "--sink-rows", bare},
 		{"o/1/000000000001_1700000000000_1700000000000.json", lenses, "", "", whole},
 		{"o/1/1.json", lenses, "", "", whole},
 		{"o/1/000000000001_1700000000000_1700000000000.gz", zipped(lenses), "", "", whole},
@@ -64,7 +65,13 @@ func TestSinksComeBackWithAllThatTheirFilesHave(t *testing.T) {
 		{"renamed.json", lenses, "--layout lenses", "looks like a record", whole},
 		{"o/1/000000000001.json", `{"n":1}` + "\nnull\n", "", "", bare},
 		{"o/1/000000000000.bytes", "a\nb", "", "", `NOW null,"a\nb",[]` + "\n"},
-		{"o/1/000000000000.bytes", "", "", "", "NOW null,null,[]\n"},
+		{"o/1/000000000000.bytes", "", "--empty-values tombstones", "--empty-values", "NOW null,null,[]\n"},
+		{"o/1/000000000000.bytes", "", "--empty-values keep", "", `NOW null,"",[]` + "\n"},
+		{"o-1-0", value + "\n", "--base64 value --empty-values keep", "", `NOW null,"{\"n\":1}",[]` + "\n" + `NOW null,"",[]` + "\n"},
+		{"o-1-0", `{"value":7,"timestamp":3}`, "--layout aiven --sink-rows values", "--sink-rows",
+			`NOW null,"{\"value\":7,\"timestamp\":3}",[]` + "\n"},
+		{"o/1/000000000000.json", `{"key":"a","value":"x"}`, "--sink-rows envelopes", "--sink-rows", `NOW "a","x",[]` + "\n"},
+		{"o+1+0000000000.bin", "a\nb\n", `--separator \n`, "--separator", `NOW null,"a",[]` + "\n" + `NOW null,"b",[]` + "\n"},
 		{"o+1+0000000000.json", `"{\"n\":1}"` + "\nnull\n", "", "", bare},
 		{"o+1+0000000000.json", `"` + value + `"` + "\nnull\n", "--base64 value", "ByteArrayConverter", bare},
 		{"o_1_0000000000.json", `{"n":1}` + "\nnull\n", "", "", bare},
@@ -111,18 +118,17 @@ func TestSinkRowsAreCountedAgainstTheOffsets(t *testing.T) {
 	save(t, sinkName("a", 0, 0, ".bin"), "a\nb\nc\n")
 	save(t, sinkName("a", 0, 2, ".bin"), "d\n")
 	u.firn("import t topics --create", 1, "it has 3 rows", "room for 2", "line feeds")
-	save(t, sinkName("a", 0, 0, ".bin"), "\x01\n\x02\n")
-	save(t, sinkName("a", 0, 2, ".bin"), "\n\x01d\n")
+	save(t, sinkName("a", 0, 0, ".bin"), "{}\n[]\n")
 	u.firn("import t topics --create", 1, "0000000002.bin: line 1", "--separator")
 	u.firn("import t topics", 1, "there is no topic t")
 	save(t, sinkName("a", 0, 2, ".bin"), "d\n")
 	save(t, sinkName("a", 0, 9, ".bin"), "e\n")
-	u.firn("import t topics --create", 0, "imported 4 records", "no record for 6 offsets")
+	u.firn(`import t topics --create --separator \n`, 0, "imported 4 records", "no record for 6 offsets")
 
 	save(t, "o/0/000000000001.text", "a\nb\n")
 	save(t, "o/1/000000000001.text", "a\nb\n")
 	save(t, "o/1/000000000002.text", "c\nd\n")
-	u.firn("import o o --create", 1, "000000000002.text: it has 2 rows", "room for 1")
+	u.firn(`import o o --create --separator \n`, 1, "000000000002.text: it has 2 rows", "room for 1")
 	u.firn("import o o --create --force", 0, "imported 6 records", "overlap")
 }
 
@@ -148,18 +154,24 @@ func TestSinkTombstonesMayHaveAnyDirectory(t *testing.T) {
 	u.firn("import t topics", 1, "values is missing")
 }
 
-func TestSinkCellsAreDecodedOnlyWithEvidenceOfBase64(t *testing.T) {
+func TestSinkCellsAreDecodedOnlyOnRequest(t *testing.T) {
 	u := newUser(t)
-	for i, values := range []string{"00ff12ab\ndeadbeef", "0x00FF12\n0xABCDEF", "1234\n5678", "open\nshut"} {
+	for i, values := range []string{"00ff12ab\ndeadbeef", "open\nshut", "kX9fQ2mZ\nb7TqLw0=", inBase64(`{"n":1}`)} {
 		topic := fmt.Sprint("t", i)
-		save(t, topic+"/o-0-00000000000000000000", "") // a tombstone shows nothing
 		save(t, topic+"/o-0-00000000000000000001", values)
 		line := "import " + topic + " " + topic + " --create"
 		u.firn(line, 1, "--base64 value", "--base64 none")
-		u.firn(line+" --base64 none", 0)
-		u.has(topic, "%v", "\n"+values+"\n")
+		u.firn(line+` --base64 none --separator \n`, 0)
+		u.has(topic, "%v", values+"\n")
 	}
-	u.firn("import decoded t0 --create --base64 value", 0, "imported 3 records")
-	save(t, "binary/o-0-00000000000000000000", inBase64("\x08\x96\x01\x12\x04abcd"))
-	u.firn("import binary binary --create", 0, "imported 1 record")
+	u.firn("import decoded t3 --create --base64 value", 0)
+	u.has("decoded", "%v", `{"n":1}`+"\n")
+}
+
+func TestALateEmptyValueStopsTheImportUntilItIsSettled(t *testing.T) {
+	u := newUser(t)
+	save(t, "d/o-0-0", strings.Repeat("YQ==\n", 10_000)+"\nYg==")
+	u.firn("import t d --create --base64 value", 1, "line 10001", "--empty-values")
+	u.firn("import t d --base64 value --empty-values tombstones", 0)
+	u.has("t", "%v", strings.Repeat("a\n", 10_000)+"\nb\n")
 }

@@ -3,6 +3,7 @@ package importer
 import (
 	"context"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 
@@ -94,15 +95,14 @@ func (j *job) checkSink(ctx context.Context) error {
 		return nil
 	}
 	for _, in := range files[:min(len(files), sampledSinkFiles)] {
-		j.sinkSample, _ = j.sampleSink(ctx, in, j.reading.Sink) // the survey reports a fault of this file
+		sample, err := j.sampleSink(ctx, in, j.reading.Sink) // the survey reports a fault of this file
+		if err == io.EOF {
+			continue
+		}
+		j.sinkSample = sample
 		if parts := strings.Join(j.sinkSample.Encoded, ","); parts != "" {
 			return fmt.Errorf("%s: these parts of its records look like Base64: %s. Pass --base64 %[2]s to decode them, if "+
 				"the sink used ByteArrayConverter, or --base64 none to keep them as text", in.name, parts)
-		}
-		if j.sinkSample.Raw {
-			return fmt.Errorf("%s: its values may be Base64, but look like words, numbers or hexadecimal. Pass --base64 none "+
-				"to keep them, if the sink's format.output.fields.value.encoding is none, or --base64 value to decode them",
-				in.name)
 		}
 		if !j.sinkSample.Unsure {
 			break
@@ -118,8 +118,8 @@ func (j *job) checkSink(ctx context.Context) error {
 	return nil
 }
 
-// checkLines reads a file in which a line feed within a value looks like the end of that value. The offsets in the
-// names, or a file of keys or headers, can prove that there is none.
+// checkLines reads a file in which a line feed within a value looks like the end of that value. A file of keys or
+// headers proves that there is none. The offsets in the names cannot, because transactions leave gaps.
 func (j *job) checkLines(ctx context.Context, in *input) error {
 	defer in.close()
 	if err := in.open(ctx, j.reading); err != nil {
@@ -134,8 +134,8 @@ func (j *job) checkLines(ctx context.Context, in *input) error {
 		return fmt.Errorf("it has %d rows, but the offsets in the files' names leave room for %d. The sink does not "+
 			"escape line feeds within values, so the records cannot be told apart. Pass --separator if the sink has "+
 			"another format.bytearray.separator, or --force to import the rows as they are", rows, room)
-	case doubtful > 0 && rows != room:
-		return fmt.Errorf("line %d is binary, empty or indented, so it may be a part of a value with line feeds, which "+
+	case doubtful > 0:
+		return fmt.Errorf("line %d is no JSON object or array, so it may be a part of a value with line feeds, which "+
 			"the sink does not escape. Pass --separator '\\n' if each line is a value, or the sink's other "+
 			"format.bytearray.separator", doubtful)
 	}

@@ -1,0 +1,114 @@
+package schema
+
+import (
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"unicode/utf8"
+
+	"github.com/firnlog/firn/internal/schema/jsontree"
+)
+
+// Binary shows which strings of a JSON value stand for bytes, and have them in Base64. It is nil if none does.
+type Binary struct {
+	Self    bool               // the value is such a string
+	Keys    bool               // the names of its members are
+	Members map[string]*Binary // by the name of a member, or by the index of an element in decimal
+	Each    *Binary            // of every member or element, if Members is nil
+}
+
+// Member returns the Binary of a member or an element.
+func (b *Binary) Member(name string) *Binary {
+	switch {
+	case b == nil:
+		return nil
+	case b.Members == nil:
+		return b.Each
+	}
+	return b.Members[name]
+}
+
+var errNotText = errors.New("it has bytes that are not UTF-8, but the schema takes text")
+
+// decodeBinary replaces each string that stands for bytes by their text, unless the schema takes bytes in that place,
+// or any value.
+func decodeBinary(o *outline, b *Binary, value any) (_ any, err error) {
+	if o = o.branchFor(value); o == nil || b == nil {
+		return value, nil
+	}
+	switch value := value.(type) {
+	case string:
+		if b.Self && !o.bytes && o.form != FormAny {
+			return textOfBase64(value)
+		}
+	case []any:
+		for i := range value {
+			value[i], err = decodeBinary(o.items, b.Member(strconv.Itoa(i)), value[i])
+			if err != nil {
+				return nil, err
+			}
+		}
+	case *jsontree.Object:
+		return decodeBinaryMembers(o, b, value)
+	}
+	return value, nil
+}
+
+func decodeBinaryMembers(o *outline, b *Binary, object *jsontree.Object) (_ *jsontree.Object, err error) {
+	decoded := new(jsontree.Object)
+	for _, stored := range object.Keys {
+		name := stored
+		if b.Keys && o.form != FormAny {
+			name, err = textOfBase64(stored)
+			if err != nil {
+				return nil, fmt.Errorf("a key of a map: %w", err)
+			}
+		}
+		inner := o.fields[name].outline
+		if inner == nil {
+			inner = o.items
+		}
+		value, err := decodeBinary(inner, b.Member(stored), object.Values[stored])
+		if err != nil {
+			return nil, fmt.Errorf("field %.60s: %w", name, err)
+		}
+		decoded.Set(name, value)
+	}
+	return decoded, nil
+}
+
+func textOfBase64(encoded string) (string, error) {
+	content, err := base64.StdEncoding.DecodeString(encoded)
+	if err != nil || !utf8.Valid(content) {
+		return "", errNotText
+	}
+	return string(content), nil
+}
+
+// branchFor returns the first branch of a union that can take a value, or nil. Any other outline is returned unchanged.
+func (o *outline) branchFor(value any) *outline {
+	if o == nil || len(o.branches) < 2 {
+		return o
+	}
+	for _, branch := range o.branches {
+		if branch.takes(value) {
+			return branch
+		}
+	}
+	return nil
+}
+
+func (o *outline) takes(value any) bool {
+	switch value := value.(type) {
+	case string:
+		return o.form == FormText
+	case []any:
+		return o.form == FormList
+	case *jsontree.Object:
+		unknown := func(name string) bool { return o.fields[name].outline == nil }
+		return o.form == FormMap || o.form == FormObject && !slices.ContainsFunc(value.Keys, unknown)
+	}
+	return false
+}
