@@ -166,7 +166,8 @@ const (
 )
 
 func (d *disasters) importCommand(file importFile) process.Command {
-	return d.firn("import", importTopic, file.path, "--key", "id", "--batch-size", "64k", "--transaction-size", "256k")
+	return d.firn("import", importTopic, file.path, "--key", "id", "--batch-size", "64k", "--transaction-size", "256k",
+		"--allow-duplicates")
 }
 
 func (d *disasters) importNewFile(name string, rows int, fate importFate) {

@@ -162,6 +162,7 @@ func (j *importJob) run(ctx context.Context, a *actor, files []*importFile) erro
 	arguments := []string{
 		j.topic.name, "--brokers", oneOf(a.random, a.brokers()...).address(), "--key", "id", "--format", "json",
 		"--no-progress", "--batch-size", "1000", "--transaction-size", oneOf(a.random, "1", "1000000"),
+		"--allow-duplicates",
 	}
 	for _, f := range files {
 		arguments = append(arguments, f.name)

@@ -51,7 +51,7 @@ func (j *importJob) replay(ctx context.Context, a *actor, f *importFile) error {
 	command.SetArgs(append(topics,
 		"--to", j.topic.name, "--brokers", oneOf(a.random, a.brokers()...).address(), "--from-brokers",
 		"--filter-key", "^"+f.name+":", "--repartition", "--allow-missing", "--format", "json", "--no-progress",
-		"--batch-size", "1000", "--rate", oneOf(a.random, "0", "20"),
+		"--allow-duplicates", "--batch-size", "1000", "--rate", oneOf(a.random, "0", "20"),
 		oneOf(a.random, "--in-order", "--in-order=false", "--speed=1000x"),
 	))
 	command.SetOut(&output)

@@ -60,6 +60,7 @@ type request struct {
 	acceptChanges    bool
 	snapshots        bool
 	rotated          bool
+	allowDuplicates  bool
 }
 
 // Command is `firn import`.
@@ -197,6 +198,8 @@ func (r *request) addSendingFlags(flags *pflag.FlagSet) {
 		"import all rows of a file that has changed or grown, as for a nightly snapshot")
 	flags.BoolVar(&r.rotated, "rotated", false,
 		"take a changed file for a new one, and continue files that have grown or moved, as for logs with a banner")
+	flags.BoolVar(&r.allowDuplicates, "allow-duplicates", false,
+		"continue although a restore has kept records that may be rows of these files")
 	flags.BoolVar(&r.dryRun, "dry-run", false, "read the files and report what would be imported, but change nothing")
 	flags.BoolVar(&r.noProgress, "no-progress", false, "do not show progress on a terminal")
 	r.sending.AddTransactionalFlags(flags)

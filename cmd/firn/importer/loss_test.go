@@ -217,7 +217,7 @@ func TestAnImportNeverReportsRowsThatARestoreHasLost(t *testing.T) {
 	}
 	_, err := s.admin.DeleteGroup(t.Context(), wideGroup)
 	s.must(err)
-	s.firn("import wide wide --partition p", 0, fmt.Sprint("imported ", partitions, " records"))
+	s.firn("import wide wide --partition p --allow-duplicates", 0, fmt.Sprint("imported ", partitions, " records"))
 	s.firn("import wide wide --partition p", 0, "already imported")
 
 	s.firn("import old a", 1, "may have lost rows", "earlier release")
@@ -274,10 +274,10 @@ func TestLossAdviceKeepsTheLayout(t *testing.T) {
 	group := s.imports("tail d")
 	s.upload("tail", 1)
 	s.restore()
-	s.firn("import tail d", 1, "`firn group delete "+group+"` and repeat this command with --layout connect")
+	s.firn("import tail d", 1, "`firn group delete "+group+"` and repeat this command with --layout connect --allow-duplicates")
 	_, err := s.admin.DeleteGroup(s.Context(), group)
 	s.must(err)
-	if result := s.result("tail d --layout connect", 0); result.Records != 2 {
+	if result := s.result("tail d --layout connect --allow-duplicates", 0); result.Records != 2 {
 		t.Errorf("layout %s, %d records, want connect and 2", result.Layout, result.Records)
 	}
 }

@@ -50,9 +50,15 @@ func (j *job) checkLosses(p *producer, pages []*page) error {
 	if cause == "" {
 		return nil
 	}
-	repeat := "repeat this command"
+	repeat, flags := "repeat this command", ""
 	if j.found == connectLayout || j.found == dumpLayout { // the deleted pages may be the only ones that know the layout
-		repeat += " with --layout " + string(j.found)
+		flags = " --layout " + string(j.found)
+	}
+	if len(j.topic.restoredEpochs) > 0 { // no position accounts for the kept records then
+		flags += " --allow-duplicates"
+	}
+	if flags != "" {
+		repeat += " with" + flags
 	}
 	return fmt.Errorf("%s: %s. To send all their rows again, which repeats those that the topic has kept, run "+
 		"`firn group delete %s` and %s. Otherwise omit these files, or import into a new topic",

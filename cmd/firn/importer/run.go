@@ -121,7 +121,7 @@ func (j *job) start(ctx context.Context) (p *producer, err error) {
 		p, err = j.connect(ctx, j.runName)
 	}
 	if err == nil && len(j.topic.restoredEpochs) > 0 && len(j.pending()) > 0 {
-		if err = j.warnOfRestore(reader, j.counted); err != nil && p != nil {
+		if err = j.checkRestore(reader, j.counted); err != nil && p != nil {
 			p.close()
 		}
 	}

@@ -22,10 +22,11 @@ func restoredEpochs(partitions kadm.PartitionDetails) map[int32]int32 {
 	return restored
 }
 
-// warnOfRestore warns if rows may be imported twice because of a restore. A restore takes the positions from the last
+// checkRestore fails if rows may be imported twice because of a restore. A restore takes the positions from the last
 // metadata checkpoint but records from the last upload, so it can keep records that no position counts. This is only a
-// suspicion, because records do not identify their file. counted has the offset ranges of all positions.
-func (j *job) warnOfRestore(p *producer, counted []marks) error {
+// suspicion, because records do not identify their file, and it lasts as long as those records. So once a run has been
+// allowed to continue, later ones only warn. counted has the offset ranges of all positions.
+func (j *job) checkRestore(p *producer, counted []marks) error {
 	var restored restores
 	err := p.ask("look for records from before a restore", func() (err error) {
 		restored, err = p.lastRestores(j.topic.restoredEpochs)
@@ -37,10 +38,15 @@ func (j *job) warnOfRestore(p *producer, counted []marks) error {
 	warning := fmt.Sprintf("rows may be duplicated: a restore of topic %s has kept records that no import accounts for. "+
 		"If these files were imported after the checkpoint time in the restore's report, remove the duplicates "+
 		"downstream or import into a new topic", j.topic.name)
-	first := true
+	allowed, first := j.allowDuplicates || slices.ContainsFunc(counted, restored.precede), true
 	for _, in := range j.pending() {
 		if in.stream != nil || in.start.records > 0 && restored.precede(in.page.marks) {
 			continue
+		}
+		if !allowed {
+			return fmt.Errorf("%s: a restore of topic %s has kept records that no import accounts for, which may be rows of "+
+				"this file. Pass --allow-duplicates if the files were not imported before the restore, or to send their rows "+
+				"again. Otherwise import into a new topic", in.name, j.topic.name)
 		}
 		if in.notes = append(in.notes, warning); first {
 			j.note(in.name + ": " + warning)

@@ -16,7 +16,7 @@ import (
 
 // Without the backup, full segments are uploaded at once, and a position reaches the bucket only with the next periodic
 // checkpoint.
-func TestAnImportWarnsOfRowsWhosePositionARestoreMayHaveLost(t *testing.T) {
+func TestAnImportRefusesRowsWhosePositionARestoreMayHaveLost(t *testing.T) {
 	t.Chdir(t.TempDir())
 	s := &site{user: &user{T: t}, settings: []string{"firn.object.store=file://" + t.TempDir(), "firn.backup.interval.ms=0"}}
 	s.use(firntest.Start(t, s.settings...))
@@ -44,8 +44,12 @@ func TestAnImportWarnsOfRowsWhosePositionARestoreMayHaveLost(t *testing.T) {
 	s.use(node)
 
 	const warning = "rows may be duplicated"
-	s.firn("import t a", 0, "a: "+warning, "import into a new topic")
-	if said := s.firn("import dated dated --time at -f json", 0); !strings.Contains(said, warning) {
+	for range 2 {
+		s.firn("import t a", 1, "a: a restore of topic t has kept records", "--allow-duplicates")
+	}
+	s.has("t", "%v", `{"n":1}`+"\n"+`{"n":3}`+"\n")
+	s.firn("import t a --allow-duplicates", 0, "a: "+warning, "import into a new topic")
+	if said := s.firn("import dated dated --time at --allow-duplicates -f json", 0); !strings.Contains(said, warning) {
 		t.Errorf("no warning for rows with their own timestamps: %s", said)
 	}
 	if said := s.firn("import t a -f json", 0); strings.Contains(said, warning) {

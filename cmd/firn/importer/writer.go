@@ -152,6 +152,7 @@ func (s Stream) open(c *connection) (*Position, error) {
 
 func (at *Position) check(topic *target) error {
 	p, l := at.producer, at.ledger
+	counted := l.marks
 	switch found, err := p.newAudit().findLoss(l, topic.partitions); {
 	case err != nil:
 		return err
@@ -165,7 +166,7 @@ func (at *Position) check(topic *target) error {
 		return nil
 	}
 	restores, err := p.lastRestores(topic.restoredEpochs)
-	at.MayRepeat = !restores.precede(l.marks) && restores.keptMoreThan(l.marks)
+	at.MayRepeat = !restores.precede(l.marks) && restores.keptMoreThan(counted)
 	return err
 }
 

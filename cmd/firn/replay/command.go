@@ -45,6 +45,7 @@ type request struct {
 
 	repartition, keepPartitions, newTimestamps bool
 	force, ignoreSchemas, allowMissing         bool
+	allowDuplicates                            bool
 	copySchemas                                copyFlag
 }
 
@@ -130,6 +131,8 @@ func (r *request) addFlags(flags *pflag.FlagSet) {
 		"write even if the target would delete the records or replace their timestamps")
 	r.copySchemas.add(flags)
 	flags.BoolVar(&r.ignoreSchemas, "ignore-schemas", false, "do not compare schema ids with the target's registry")
+	flags.BoolVar(&r.allowDuplicates, "allow-duplicates", false,
+		"continue although a restore of the target has kept records that this replay may have sent")
 	flags.BoolVar(&r.allowMissing, "allow-missing", false,
 		"continue past offsets that the source has deleted or lost since the replay began, and exit with 3")
 	r.sending.AddTransactionalFlags(flags)

@@ -85,4 +85,9 @@ func TestReplayReadsTheBucketAloneAndNoticesARestore(t *testing.T) {
 	s.firn(line+" --to u", 1, "lost", "--allow-missing")
 	s.firn(line+" --to u --allow-missing", 3, "lacks 1 offset")
 	other.has("u", uploaded)
+
+	back := "replay v --to t --to-brokers " + s.node.Addr() // the restored topic has records that no position counts
+	other.firn(back, 1, "a restore of topic t has kept records", "--allow-duplicates")
+	other.firn(back+" --allow-duplicates", 0, "10 records")
+	other.firn(back, 0)
 }

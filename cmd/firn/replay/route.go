@@ -140,9 +140,11 @@ func (r *route) lacks() string {
 // start makes or loads the plan.
 func (r *route) start() error {
 	r.result.Group = r.position.Group
-	if r.result.Earlier, r.result.Done = r.position.Committed(); r.position.MayRepeat {
-		r.note(fmt.Sprintf("topic %s was restored: if this replay ran before, and the restore was not exact, records "+
-			"may be duplicated", r.to))
+	r.result.Earlier, r.result.Done = r.position.Committed()
+	if r.position.MayRepeat && !r.allowDuplicates {
+		return fmt.Errorf("a restore of topic %s has kept records that this replay may have sent, but has no position for. "+
+			"Pass --allow-duplicates if it did not run before the restore, or to send them again. Otherwise use a new topic",
+			r.to)
 	}
 	if r.position.State != "" {
 		return r.resume()
