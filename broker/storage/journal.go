@@ -36,7 +36,7 @@ const (
 // segments are synced. It appends to one of two files. A turn switches to the other one, syncs the segments that rely
 // on the first, and empties it. Nothing waits for room: a log that the journal cannot serve syncs its segment.
 //
-// journalflush.go has the side of the logs, and journalreplay.go the recovery.
+// journalflush.go has the side of the logs, journalreplay.go the recovery, and journalwipe.go the removal of old bytes.
 type journal struct {
 	dir     *directory
 	started atomic.Bool   // the files are open
@@ -58,6 +58,7 @@ type journalFile struct {
 	file     vfs.File
 	end      int64 // the position after the last frame
 	size     int64
+	wiped    int64      // from this position on, the file has only zeros
 	used     bool       // a write was attempted in this lap
 	segments []*segment // those with entries in this lap
 }
@@ -148,6 +149,9 @@ func (f *journalFile) beginLap(sequence uint64, shrink bool) error {
 	if err == nil {
 		f.journalHeader, f.end, f.used, f.segments = header, journalHeaderSize, false, nil
 	}
+	if err == nil && shrink {
+		f.wiped = journalHeaderSize
+	}
 	return err
 }
 
@@ -206,6 +210,7 @@ func (j *journal) writeFrame(f *journalFile) error {
 		j.limit = min(maxJournalFile, space.TotalBytes/journalShare)
 		j.frame = append(j.frame, make([]byte, padding)...)
 	}
+	f.wiped = max(f.wiped, end) // even a failed write may leave bytes
 	_, err := f.file.WriteAt(j.frame, f.end)
 	if err == nil {
 		err = f.file.SyncData()
@@ -216,19 +221,23 @@ func (j *journal) writeFrame(f *journalFile) error {
 	return j.failUnlessTemporary(err)
 }
 
-// turn makes the entries that the journal has now unnecessary, and invalidates them. With shrink, it removes their
-// bytes and those of earlier laps.
+// turn makes the entries that the journal has now unnecessary, invalidates them, and wipes the bytes that the next
+// lap is not about to overwrite. With shrink, it truncates both files instead.
 func (j *journal) turn(shrink bool) error {
 	j.turning <- struct{}{}
 	defer func() { <-j.turning }()
 	if !j.started.Load() {
 		return nil
 	}
+	busy := j.isBusy()
 	if err := j.emptySpare(shrink); err != nil {
 		return err
 	}
+	if !busy {
+		j.wipeSpare(journalHeaderSize)
+	}
 	j.writing <- struct{}{}
-	if j.active.used || shrink {
+	if j.active.used || j.active.wiped > journalHeaderSize || shrink {
 		j.active, j.spare = j.spare, j.active
 	}
 	select {
@@ -236,7 +245,15 @@ func (j *journal) turn(shrink bool) error {
 	default:
 	}
 	<-j.writing
-	return j.emptySpare(shrink)
+	wipeFrom := int64(journalHeaderSize)
+	if busy {
+		wipeFrom = j.spare.end
+	}
+	if err := j.emptySpare(shrink); err != nil {
+		return err
+	}
+	j.wipeSpare(wipeFrom)
+	return j.dir.err()
 }
 
 // emptySpare syncs the segments that rely on the spare file, and starts its next lap. It needs turning.

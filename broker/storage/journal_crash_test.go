@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -65,14 +66,28 @@ func (w *journalWorkload) step() {
 		w.check(flushByRound(w.log))
 	case n < 45:
 		w.truncate()
-	case n < 49:
+	case n < 48:
 		w.check(w.log.dir().journal.turn(n == 45))
+		w.expectWiped()
+	case n < 49:
+		w.check(w.log.dir().journal.busyTurn())
 	case n < 51:
 		w.recreate()
 	case n < 53:
 		w.move()
 	default:
 		w.workload.step()
+	}
+}
+
+// expectWiped checks that the files of the log's journal have only zeros after their headers.
+func (w *journalWorkload) expectWiped() {
+	for _, name := range journalPaths(w.log.dir().path) {
+		data, err := vfs.ReadFile(w.log.env.fs, name)
+		w.check(err)
+		if left := bytes.Trim(data[journalHeaderSize:], "\x00"); len(left) > 0 {
+			w.t.Fatalf("a turn has left %d bytes in %s", len(left), name)
+		}
 	}
 }
 

@@ -202,7 +202,7 @@ func TestJournalKeepsItsEntriesAfterAFailedSync(t *testing.T) {
 func TestJournalHasNoRecordsAfterAnErasureOrACleanStop(t *testing.T) {
 	for _, empty := range []func(*Manager) error{(*Manager).EmptyJournals, (*Manager).Close} {
 		j := newJournaled(t)
-		j.must(j.dirs[0].journal.turn(false)) // the records stay in the unused part of one file
+		j.must(j.dirs[0].journal.busyTurn()) // the records stay in the unused part of one file
 		j.must(j.produce())
 		marked := func() (files int) {
 			for _, name := range journalPaths(oldDir) {
@@ -327,7 +327,7 @@ func TestJournalSharesSyncsAndSyncsEachSegmentOnceAMinute(t *testing.T) {
 				t.Fatalf("%s is flushed up to %d", l.topicPartition, l.FlushedOffset())
 			}
 		}
-		if got := counts.after(time.Hour); !maps.Equal(got, map[string]int{"segment": count, "journal": 1}) {
+		if got := counts.after(time.Hour); !maps.Equal(got, map[string]int{"segment": count, "journal": 2}) { // header and zeros
 			t.Errorf("an idle hour: %v", got)
 		}
 		for records, want := range map[int]string{10: "journal", 10000: "segment"} {
