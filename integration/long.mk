@@ -1,9 +1,9 @@
 # The targets that are too slow for CI. The Makefile in the root includes this file.
 
 # The latest release, from which a cluster is upgraded node by node.
-LATEST_RELEASE ?= 3c97c202
-# Release 0.6, beside which the nodes of this tree must wait.
-OLDER_RELEASE := 32b577a4
+LATEST_RELEASE ?= b0b93ae9c
+# Release 0.7, beside which the nodes of this tree must wait.
+OLDER_RELEASE := 3c97c202
 # The release whose data `make released-data` archives.
 RELEASE ?= $(LATEST_RELEASE)
 # How long `make soak` injects faults, the time between two of them, and their seed; 0 picks one.
@@ -145,7 +145,7 @@ soak: build versitygw ## run three nodes with all features under a fault every m
 	  $(call select,./integration/process,^TestLongSoak) -args -soak-for $(SOAK_FOR) -soak-interval $(SOAK_INTERVAL) -soak-seed $(SOAK_SEED)
 
 .PHONY: upgrades
-upgrades: build $(CACHE)/release/$(OLDER_RELEASE)/firn $(CACHE)/release/$(LATEST_RELEASE)/firn ## upgrade the latest release under load and downgrade again, and start beside release 0.6 (LATEST_RELEASE=commit)
+upgrades: build $(CACHE)/release/$(OLDER_RELEASE)/firn $(CACHE)/release/$(LATEST_RELEASE)/firn ## upgrade the latest release under load and downgrade again, and start beside release 0.7 (LATEST_RELEASE=commit)
 	CGO_ENABLED=0 $(GO) test -tags release -count=1 -timeout 40m ./integration/upgrade -args \
 	  -latest-release $(CACHE)/release/$(LATEST_RELEASE)/firn -older-release $(CACHE)/release/$(OLDER_RELEASE)/firn
 

@@ -32,7 +32,13 @@ func Rows(ctx context.Context, url string) ([]Row, error) {
 	return all, err
 }
 
-// Read returns the current rows of a table without delete files, in any order.
+// position is a row of a position delete file.
+type position struct {
+	Path string `parquet:"file_path"`
+	Row  int64  `parquet:"pos"`
+}
+
+// Read returns the current rows of a table without equality deletes, in any order.
 func Read[T any](ctx context.Context, url string) ([]T, error) {
 	handle, err := catalog.Open(ctx, catalog.Options{To: url, Store: objectstore.Dependencies{
 		Logger: slog.New(slog.DiscardHandler), FS: vfs.OS(), Rand: rand.New(rand.NewPCG(1, 1)),
@@ -49,19 +55,47 @@ func Read[T any](ctx context.Context, url string) ([]T, error) {
 	if err != nil {
 		return nil, fmt.Errorf("list the table's files: %w", err)
 	}
+	deleted, err := deletedRows(ctx, table.Storage, files)
+	if err != nil {
+		return nil, err
+	}
 	var all []T
 	for _, file := range files {
+		if file.Content != iceberg.Data {
+			continue
+		}
 		rows, err := rowsOf[T](ctx, table.Storage, file)
 		if err != nil {
 			return nil, fmt.Errorf("read %s: %w", file.Path, err)
 		}
-		all = append(all, rows...)
+		for i, row := range rows {
+			if !deleted[position{Path: file.Path, Row: int64(i)}] {
+				all = append(all, row)
+			}
+		}
 	}
 	return all, nil
 }
 
+func deletedRows(ctx context.Context, storage *iceberg.Storage, files []iceberg.DataFile) (map[position]bool, error) {
+	deleted := map[position]bool{}
+	for _, file := range files {
+		if file.Content == iceberg.Data {
+			continue
+		}
+		positions, err := rowsOf[position](ctx, storage, file)
+		if err != nil {
+			return nil, fmt.Errorf("read %s: %w", file.Path, err)
+		}
+		for _, at := range positions {
+			deleted[at] = true
+		}
+	}
+	return deleted, nil
+}
+
 func rowsOf[T any](ctx context.Context, storage *iceberg.Storage, file iceberg.DataFile) ([]T, error) {
-	if file.Content != iceberg.Data {
+	if file.Content == iceberg.EqualityDeletes {
 		return nil, fmt.Errorf("unsupported file content %v", file.Content)
 	}
 	key, err := storage.Key(file.Path)

@@ -74,7 +74,7 @@ func (u *user) moveGuestACL(from, to string) {
 	})
 }
 
-// Upgrade and ACLs: nodes of 0.7 and of this tree enforce the ACLs that the others create and delete.
+// Upgrade and ACLs: nodes of 0.8 and of this tree enforce the ACLs that the others create and delete.
 func TestUnderLoadBothReleasesEnforceEachOthersACLs(t *testing.T) {
 	f := newFleet(t)
 	guests := f.addGuestListeners()

@@ -16,7 +16,7 @@ func TestGoingBackARelease(t *testing.T) {
 	for _, end := range []string{stopped, killed} {
 		t.Run(end, func(t *testing.T) {
 			dir := t.TempDir()
-			if err := unpack(archiveOf(release07, end), filepath.Join(dir, "data")); err != nil {
+			if err := unpack(archiveOf(release08, end), filepath.Join(dir, "data")); err != nil {
 				t.Fatal(err)
 			}
 			n := start(t, filepath.Join(dir, "data"))

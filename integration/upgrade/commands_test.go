@@ -22,7 +22,7 @@ func TestTheCommandsOfEachReleaseWorkWithTheBrokersOfTheOther(t *testing.T) {
 			if name == "new brokers" {
 				brokers, commands = commands, brokers
 			}
-			f.common = append(f.common, "firn.initial.version=11", "default.replication.factor=3", "firn.tier.roll.ms=1000")
+			f.common = append(f.common, "firn.initial.version=12", "default.replication.factor=3", "firn.tier.roll.ms=1000")
 			f.start(brokers, 1, 2, 3)
 			u := connect(t, f.address(1))
 			defer u.client.Close()
@@ -39,7 +39,7 @@ func TestTheCommandsOfEachReleaseWorkWithTheBrokersOfTheOther(t *testing.T) {
 			u.expectDataCommands(commands, brokers, oldValues("orders")[5:])
 
 			for line, words := range map[string]string{
-				"cluster health": "", "cluster status": "", "cluster feature-level": "11", "topic list": "orders",
+				"cluster health": "", "cluster status": "", "cluster feature-level": "12", "topic list": "orders",
 				"topic describe orders": "orders", "group list": groupID, "group describe " + groupID: "orders",
 				"tier status": "orders", "tier ls orders": "", "tier verify --depth data": "", "undo list": "orders",
 			} {

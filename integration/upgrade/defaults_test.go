@@ -12,10 +12,10 @@ import (
 	"github.com/firnlog/firn/internal/feature"
 )
 
-// The defaults of this tree take effect when its last node has started, and must stop no producer then or after the
-// downgrade. A topic with more than one replica also takes records while a node is down.
+// The defaults of this tree must stop no producer during the upgrade or after the downgrade. A topic with more than one
+// replica also takes records while a node is down.
 //
-// Upgrade and default settings: a rolling upgrade from 0.7 and back loses nothing, stops no producer, and keeps the
+// Upgrade and default settings: a rolling upgrade from 0.8 and back loses nothing, stops no producer, and keeps the
 // backup on.
 func TestUnderLoadARollingUpgradeWithDefaultSettingsAndBackStopsNoProducer(t *testing.T) {
 	f := newFleet(t)
@@ -28,9 +28,9 @@ func TestUnderLoadARollingUpgradeWithDefaultSettingsAndBackStopsNoProducer(t *te
 	loadOn := func(topic string, replicas int16) *load {
 		return startLoadOn(t, topic, map[string]map[string]*string{topic: nil}, replicas, brokers)
 	}
-	replicated := []*load{startLoad(t, 3, brokers...), loadOn("two-replicas", 2)}
-	single := loadOn("old-default", -1)
-	u.expectReplicas("old-default", 1)
+	replicated := []*load{startLoad(t, 3, brokers...), loadOn("two-replicas", 2), loadOn("old-default", -1)}
+	single := loadOn("one-replica", 1)
+	u.expectReplicas("old-default", 3)
 
 	f.rollUnderLoads(f.today, replicated, single)
 	replicated = append(replicated, loadOn("new-default", -1))

@@ -36,7 +36,7 @@ type upgraded struct {
 // until the end.
 //
 // Upgrade and undo, packing, tables, erasure, schema registry, share groups, read replicas, links: once the level is
-// raised, they work on the records and objects of 0.7.
+// raised, they work on the records and objects of 0.8.
 func TestUnderLoadTheFeaturesWorkOnTheDataOfTheLastRelease(t *testing.T) {
 	f := newFleet(t)
 	for i := range f.settings {

@@ -60,6 +60,7 @@ func testClusterUpgrade(t *testing.T, dir string) {
 	dirs, settings := archivedCluster(t, dir)
 	nodes := startAll(t, dirs, settings)
 	nodes[0].expectArchived()
+	nodes[0].awaitReplicas() // the batch is sent only once, and needs min.insync.replicas
 	nodes[0].expectRetryIsDeduplicated()
 	for _, topic := range storedTopicNames() {
 		nodes[1].send(topic, "of today")

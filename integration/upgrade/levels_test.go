@@ -3,6 +3,7 @@
 package upgrade
 
 import (
+	"fmt"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -27,8 +28,7 @@ func TestUnderLoadAClusterOfTwoReleasesKeepsItsLevelUntilItIsRaised(t *testing.T
 	l.goesOn()
 
 	f.stop(3)
-	// The key that level 12 stores stops the node before the controller can reject it.
-	if err := f.tryStart(3, *latestBinary); err == nil || !strings.Contains(err.Error(), "is not supported by release 0.7") {
+	if err := f.tryStart(3, *latestBinary); !strings.Contains(fmt.Sprint(err), "release 0.8") {
 		t.Errorf("the latest release at the newest level: %v", err)
 	}
 	f.start(f.today, 3)
@@ -39,7 +39,7 @@ func TestUnderLoadAClusterOfTwoReleasesKeepsItsLevelUntilItIsRaised(t *testing.T
 
 func TestANewSingleNodeGoesBackFromTheLevelOfTheLatestRelease(t *testing.T) {
 	f := newFleet(t)
-	f.settings[0] = append(f.alone(), "firn.initial.version=11")
+	f.settings[0] = append(f.alone(), "firn.initial.version=12")
 	f.start(f.today, 1)
 	l := startLoad(t, 1, f.address(1))
 	f.replace(l, *latestBinary, 1)

@@ -33,7 +33,7 @@ func TestAQuorumRecoveryNamesTheRaiseInItsPlanAndResult(t *testing.T) {
 		report, err := firn.Recover(t.Context(), config(t, dirs[2], settings[2]...), firn.Dependencies{},
 			firn.RecoverOptions{Execute: execute, Lost: []kafka.BrokerID{1, 2}})
 		must(t, err)
-		if said := strings.Join(report.Warnings, "\n"); !strings.Contains(said, "raises the feature level from 1 to 11") {
+		if said := strings.Join(report.Warnings, "\n"); !strings.Contains(said, "raises the feature level from 1 to 12") {
 			t.Errorf("with Execute=%v, the warnings are: %s", execute, said)
 		}
 	}

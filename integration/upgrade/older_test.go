@@ -28,7 +28,7 @@ const olderLevel = feature.Lowest - 1
 // sessionTimeout is the default of broker.session.timeout.ms. A new leader waits that long before it raises the level.
 const sessionTimeout = 9 * time.Second
 
-// startOlder starts three nodes of release 0.6 under load.
+// startOlder starts three nodes of release 0.7 under load.
 func startOlder(t *testing.T) (*fleet, *load) {
 	f := newFleet(t)
 	f.start(*olderBinary, 1, 2, 3)
@@ -112,7 +112,7 @@ func TestUnderALeaderOfTheLatestReleaseANodeWaitsForTheRaise(t *testing.T) {
 	f.replace(l, *latestBinary, 1, 2, 3)
 	f.stop(3)
 	must(t, f.spawn(3, f.today))
-	const raise = "cluster feature-level -b HOST:PORT --raise 11"
+	const raise = "cluster feature-level -b HOST:PORT --raise 12"
 	f.expectWaiting(l.user, regexp.MustCompile("firn "+raise), 3)
 	l.expectLevel(olderLevel)
 	l.command(f.today, "", strings.Replace(raise, "-b HOST:PORT", "", 1))
@@ -183,7 +183,7 @@ func (f *fleet) expectStopped(id int) {
 		f.t.Fatal("the older node still runs")
 	}
 	said := f.nodes[id-1].Tail()
-	explains := strings.Contains(said, "is not supported by release 0.6") || strings.Contains(said, feature.Name)
+	explains := strings.Contains(said, "is not supported by release 0.7") || strings.Contains(said, feature.Name)
 	if !explains || strings.Contains(said, "goroutine ") {
 		f.t.Errorf("the older node has ended with:\n%s", said)
 	}

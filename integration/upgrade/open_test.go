@@ -32,6 +32,7 @@ const (
 	release05 = "15841790"
 	release06 = "32b577a4"
 	release07 = "3c97c202"
+	release08 = "b0b93ae9c"
 )
 
 // How the node that made an archive has ended.

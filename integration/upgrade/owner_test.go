@@ -33,7 +33,7 @@ type rolling struct {
 
 // The check that the bucket is the cluster's own must pass on what controllers of either release have written.
 //
-// Upgrade and ownership of the bucket: uploads and checkpoints continue under controllers of 0.7 and of this tree, also
+// Upgrade and ownership of the bucket: uploads and checkpoints continue under controllers of 0.8 and of this tree, also
 // after a downgrade, and both have the same metadata.
 func TestUnderLoadARollingUpgradeStopsNoOwnerOfTheBucket(t *testing.T) {
 	r := startRolling(t)

@@ -41,7 +41,7 @@ const (
 )
 
 func TestRecoveredClusterOfAReleaseContinues(t *testing.T) {
-	for _, commit := range siteReleases()[1:] { // the first has no such archive
+	for _, commit := range releasesSince(release05) {
 		t.Run(commit+"-opened", func(t *testing.T) {
 			s := unpackSite(t, commit, recovered)
 			s.start(s.ids())

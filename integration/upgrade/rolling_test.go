@@ -22,7 +22,7 @@ import (
 
 var (
 	latestBinary = flag.String("latest-release", "", "the firn of the latest release")
-	olderBinary  = flag.String("older-release", "", "the firn of release 0.6, beside which this tree must wait")
+	olderBinary  = flag.String("older-release", "", "the firn of release 0.7, beside which this tree must wait")
 )
 
 // fleet has places for nodes, each a process of some release. Ids start at 1.
@@ -201,7 +201,7 @@ func TestUnderLoadASingleNodeIsUpgradedAndGrows(t *testing.T) {
 
 // While one node is of the latest release, partitions leave it and come back.
 //
-// Upgrade and reassignment: partitions move to and from a broker of 0.7.
+// Upgrade and reassignment: partitions move to and from a broker of 0.8.
 func TestUnderLoadAClusterIsUpgradedAndGoesBack(t *testing.T) {
 	f := newFleet(t)
 	f.start(*latestBinary, 1, 2, 3)

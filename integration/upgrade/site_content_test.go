@@ -84,7 +84,7 @@ func siteArchive(commit, end string) string {
 }
 
 func siteSize(end string) int {
-	if end == ofThree || end == recovered {
+	if end == ofThree || end == recovered || end == interrupted {
 		return 3
 	}
 	return 1

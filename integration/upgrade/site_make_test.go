@@ -24,7 +24,11 @@ func TestMakeTheArchivesOfEveryFeature(t *testing.T) {
 	if *releaseCommit == "" {
 		t.Skip("`make released-data` makes archives")
 	}
-	for _, end := range []string{stopped, killed, ofThree, recovered} {
+	fills := map[string]func(*site){
+		stopped: (*site).fill, killed: (*site).fill, ofThree: (*site).fill, recovered: (*site).fillRecovered,
+		withTables: (*site).fillStoredTables, interrupted: (*site).fillInterrupted,
+	}
+	for end, fill := range fills {
 		t.Run(end, func(t *testing.T) {
 			archive, err := filepath.Abs(siteArchive(*releaseCommit, end))
 			must(t, err)
@@ -33,11 +37,7 @@ func TestMakeTheArchivesOfEveryFeature(t *testing.T) {
 			}
 			dir := t.TempDir()
 			s := newSite(t, *releaseBinary, dir, siteSize(end))
-			if end == recovered {
-				s.fillRecovered()
-			} else {
-				s.fill()
-			}
+			fill(s)
 			if end == stopped {
 				s.stop(1)
 			}

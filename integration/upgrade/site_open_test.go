@@ -26,7 +26,12 @@ import (
 )
 
 // siteReleases have archives with every feature in use, at their highest feature level.
-func siteReleases() []string { return []string{release04, release05, release06, release07} }
+func siteReleases() []string { return []string{release04, release05, release06, release07, release08} }
+
+// releasesSince returns a release and the later ones.
+func releasesSince(commit string) []string {
+	return siteReleases()[slices.Index(siteReleases(), commit):]
+}
 
 // unpackSite unpacks an archive of testdata/features.
 func unpackSite(t *testing.T, commit, end string) *site {

@@ -48,6 +48,7 @@ type site struct {
 	guests bool // the nodes start with a SASL listener and an authorizer; HTTP then needs a login too
 	backup bool // the continuous backup is on
 	nodes  map[int]*launch.Broker
+	extra  []string // more settings for the nodes of the cluster
 
 	topics map[string][]string // the values that a reader gets from each topic
 	round  int                 // how often the features were advanced
@@ -84,6 +85,7 @@ func (s *site) settings(id int) []string {
 	if id == sourceID {
 		return append(settings, listeners, "firn.object.store="+sourceStore)
 	}
+	settings = append(settings, s.extra...)
 	if s.guests {
 		listeners += ",GUESTS://" + siteAddress(guestPort, id)
 		settings = append(settings, "sasl.enabled.mechanisms=SCRAM-SHA-256", "super.users=User:ANONYMOUS",
