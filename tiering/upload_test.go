@@ -77,7 +77,7 @@ func TestManySmallSegmentsOverASlowStoreAreCopiedSeveralAtATime(t *testing.T) {
 	})
 }
 
-func TestASteadyPartitionReservesAhead(t *testing.T) {
+func TestASteadyPartitionReservesOnceForEachSegment(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		s := usual()
 		var steps names
@@ -87,7 +87,7 @@ func TestASteadyPartitionReservesAhead(t *testing.T) {
 			b.produce(2, int64(i))
 			b.seal()
 		}
-		if steps.of("commit_segment") != 40 || steps.of("reserve_uploads") > 8 {
+		if steps.of("commit_segment") != 40 || steps.of("reserve_uploads") != 40 {
 			t.Errorf("%d puts, %d commits, %d reservations",
 				steps.of("put"), steps.of("commit_segment"), steps.of("reserve_uploads"))
 		}

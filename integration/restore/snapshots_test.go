@@ -10,7 +10,6 @@ import (
 
 	"github.com/firnlog/firn/integration/machine"
 	"github.com/firnlog/firn/integration/testbed"
-	"github.com/firnlog/firn/internal/defect"
 	"github.com/firnlog/firn/node/restore"
 	"github.com/firnlog/firn/tiering/objectstore/objectstoretest"
 	"github.com/firnlog/firn/tiering/owner"
@@ -71,18 +70,13 @@ func TestOwnershipReportsClusterSnapshotsThatLackOneUpload(t *testing.T) {
 	})
 }
 
-func TestOwnershipReportsClusterSnapshotsThatHadReservedTheUpload(t *testing.T) {
-	if defect.Expect(t, "a reserved upload may be another broker's", `the log ends at 2, and health reports`) {
-		return
-	}
+func TestOwnershipReportsClusterSnapshotsOfABusyPartition(t *testing.T) {
 	withUploadingCluster(t, func(c *testbed.Cluster) {
-		upload(c, "a=2") // it reserves a second id
+		upload(c, "a=2") // it must reserve no id for the next upload
 		c.Sleep(time.Second)
 		goBack(c, 1, 2, 3, 4)
 		c.Sleep(time.Minute)
-		if end, found := c.EndOf("t", 0), c.Findings(1); end < 3 && !strings.Contains(found, "bucket_ahead") {
-			t.Errorf("3 records were uploaded, the log ends at %d, and health reports: %q", end, found)
-		}
+		testbed.ExpectWords(t, c.Findings(1), "critical bucket_ahead")
 	})
 }
 

@@ -162,7 +162,7 @@ func (t *Task) uploadOnce(ctx context.Context, log *storage.Log, job Job, waitin
 	admitted()
 	var id kafka.UUID
 	if err = t.uploader.probe(ctx); err == nil {
-		id, err = t.reserved.take(ctx, job.BaseOffset, waiting)
+		id, err = t.reserved.take(ctx, job, log.HighWatermark(), waiting)
 	}
 	if err != nil {
 		free()

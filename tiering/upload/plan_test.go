@@ -132,25 +132,6 @@ func TestLagOf(t *testing.T) {
 	}
 }
 
-func TestReservationsFollowTheNeed(t *testing.T) {
-	for _, c := range []struct {
-		name                       string
-		batch, used, waiting, want int
-	}{
-		{"the first one is for what is there", 0, 0, 1, 1},
-		{"a backlog is reserved for at once", 0, 0, 7, 7},
-		{"but not without bound", 0, 0, 900, maxReserved},
-		{"used up means more next time", 4, 4, 1, 8},
-		{"left over means as many as were needed", 16, 3, 1, 3},
-		{"nothing used means one", 16, 0, 1, 1},
-	} {
-		r := reservations{batch: c.batch, used: c.used}
-		if got := r.want(c.waiting); got != c.want {
-			t.Errorf("%s: %d", c.name, got)
-		}
-	}
-}
-
 func TestBackoffGrowsToItsLimitAndStartsAgain(t *testing.T) {
 	b := newBackoff(rand.New(rand.NewPCG(1, 2)))
 	limit := retryMin

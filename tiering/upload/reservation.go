@@ -12,7 +12,7 @@ import (
 )
 
 // maxReserved is the maximum number of upload ids reserved by one command. At 16, reservations are a small share of a
-// busy partition's metadata log entries. When unused ids expire, garbage collection needs two listings, however many
+// backlog's metadata log entries. When unused ids expire, garbage collection needs two listings, however many
 // there are.
 const maxReserved = 16
 
@@ -29,38 +29,35 @@ type reservations struct {
 	// lowest is the remote end at the time ids were reserved. Garbage collection looks for their objects only from that
 	// offset on.
 	lowest int64
-	batch  int // number of ids last reserved; 0 once they are too old to use
-	used   int // how many ids of the last batch were used
+	// committed is the high watermark at that time. The ids are not used for later records, because a cluster that starts
+	// from disk snapshots would take an upload with a reserved id for its own, although no log has its records.
+	committed int64
 }
 
 func (r *reservations) init(task *Task) { r.task, r.token = task, make(chan struct{}, 1) }
 
 // take returns an upload id that stays reserved for longer than the upload deadline, reserving more ids if necessary.
-// waiting is the number of uploads that need one now. It returns errMoved if the remote end had already passed base,
-// the object's base offset, when the id was reserved.
-func (r *reservations) take(ctx context.Context, base int64, waiting int) (kafka.UUID, error) {
+// waiting is the number of uploads that need one now. It returns errMoved if the remote end had already passed the
+// job's base offset when the id was reserved.
+func (r *reservations) take(ctx context.Context, job Job, highWatermark int64, waiting int) (kafka.UUID, error) {
 	select {
 	case r.token <- struct{}{}:
 		defer func() { <-r.token }()
 	case <-ctx.Done():
 		return kafka.UUID{}, ctx.Err()
 	}
-	if r.deadlineMs-r.task.options.Metadata.ElapsedMs() <= r.task.options.Deadline.Milliseconds() {
-		// The ids expire too soon to be used. Clear batch so that the next one is not doubled: a larger batch would have
-		// expired too.
-		r.ids, r.batch = nil, 0
-	}
-	if len(r.ids) == 0 {
-		if err := r.reserve(ctx, r.want(waiting)); err != nil {
+	expireSoon := r.deadlineMs-r.task.options.Metadata.ElapsedMs() <= r.task.options.Deadline.Milliseconds()
+	if len(r.ids) == 0 || expireSoon || job.EndOffset > r.committed {
+		if err := r.reserve(ctx, min(max(waiting, 1), maxReserved)); err != nil {
 			return kafka.UUID{}, err
 		}
+		r.committed = highWatermark
 	}
-	if base < r.lowest {
+	if job.BaseOffset < r.lowest {
 		return kafka.UUID{}, fmt.Errorf("%w to %d", errMoved, r.lowest)
 	}
 	id := r.ids[len(r.ids)-1]
 	r.ids = r.ids[:len(r.ids)-1]
-	r.used++
 	return id, nil
 }
 
@@ -72,16 +69,6 @@ func (r *reservations) forget(ctx context.Context) {
 		<-r.token
 	case <-ctx.Done():
 	}
-}
-
-// want returns how many ids to reserve, up to maxReserved: enough for the waiting uploads, and at least as many as were
-// used from the last batch. It doubles a batch that was used up in time.
-func (r *reservations) want(waiting int) int {
-	want := max(waiting, r.used)
-	if r.batch > 0 && r.used == r.batch {
-		want = max(want, 2*r.batch) // the last batch was used up before it expired
-	}
-	return min(max(want, 1), maxReserved)
 }
 
 // reserve replaces the unused ids with count newly reserved ones. If the proposal fails, the new ids are never used,
@@ -105,7 +92,7 @@ func (r *reservations) reserve(ctx context.Context, count int) error {
 	// The controller sets the real deadline from its own elapsed time, so use the earlier value. This node's elapsed time
 	// may have run ahead while the quorum had no leader, and will then be set back.
 	deadlineMs = min(deadlineMs, options.Metadata.Image().ElapsedMs+options.Reservation.Milliseconds())
-	r.ids, r.deadlineMs, r.lowest, r.batch, r.used = ids, deadlineMs, tier.End, count, 0
+	r.ids, r.deadlineMs, r.lowest = ids, deadlineMs, tier.End
 	return nil
 }
 
