@@ -165,6 +165,7 @@ func (n *Node) open(ctx context.Context, options base.Options, deps Dependencies
 	if n.history, err = openHistory(ctx, n.parts, n.base, membership, deps); err != nil {
 		return err
 	}
+	catchUpWithBackup(ctx, n.base, n.history)
 	n.partitions = newPartitions(n.parts, n.base, n.history, membership, deps)
 	n.partitions.schemas = newSchemas(n.base, n.history, n.partitions)
 	n.history.schemas = topicSchemas(n.base, n.partitions, deps.Network)

@@ -53,6 +53,8 @@ type Rounds struct {
 	Damaged       bool // an object of the backup is missing or corrupt, and not replaced yet
 	Objects       int
 	Bytes         int64
+	// SetAside has an entry for each object with backed-up records that a leader lacks. Amount counts its offsets.
+	SetAside []Trouble
 }
 
 // View returns the JSON document with the verdict on facts, which Risk.Facts has returned. It names only topics that
@@ -138,6 +140,7 @@ func (j *judge) backup() {
 			"A restore point needs the object store, and a leader for every partition that it covers. Fix the other findings "+
 				"first, and check the controller's log. `firn tier status` shows what is at risk.")
 	}
+	j.setAside(r.Rounds.SetAside)
 	if r.Rounds.PurgeFailure != "" {
 		j.find("backup_versions_kept", view.Warning, one,
 			"Old versions of backup objects cannot be deleted"+because(r.Rounds.PurgeFailure)+
@@ -145,6 +148,21 @@ func (j *judge) backup() {
 			"Allow the nodes to list and delete object versions. With Object Lock, the versions stay until their retention "+
 				"ends.")
 	}
+}
+
+func (j *judge) setAside(objects []Trouble) {
+	s := &subject{}
+	for _, object := range objects {
+		s.count, s.amount = s.count+object.Count, s.amount+object.Amount
+		if s.topics.add(object.Name, j.sight.Topic) && s.example.Name == "" {
+			s.example = object
+		}
+	}
+	j.find("backup_set_aside", view.Warning, s,
+		"A leader lacks up to "+human.Count(s.amount, "record")+" of "+s.topics.text("topic")+" that the continuous "+
+			"backup had. The backup is set aside in "+human.Count(s.count, "object")+because(s.example.Reason)+".",
+		"Download the {object|objects}, and print the records with `firn log dump FILE`. Produce again those that you "+
+			"need, then delete the {object|objects}. Otherwise the records expire with the topic's retention.")
 }
 
 func (j *judge) backupOff(setup BackupSetup) {

@@ -2,6 +2,7 @@ package survey
 
 import (
 	"context"
+	"fmt"
 	"sync"
 	"time"
 
@@ -54,9 +55,24 @@ func (r *Risks) report(ctx context.Context, topic kafka.TopicID) (riskResponse, 
 		response.Rounds = &health.Rounds{
 			SinceComplete: status.SinceComplete, Problem: errorText(status.Problem), Damaged: status.Damaged,
 			PurgeFailure: errorText(status.PurgeFailure), Objects: status.Objects, Bytes: status.Bytes,
+			SetAside: setAside(r.Nodes.Metadata.Image(), status.SetAside),
 		}
 	}
 	return response, nil
+}
+
+// setAside leaves out the objects of deleted topics.
+func setAside(img *image.Image, objects []backup.Aside) (troubles []health.Trouble) {
+	for _, a := range objects {
+		if topic, found := img.TopicInfoByID(a.Partition.ID); found {
+			name := kafka.TopicPartition{Topic: topic.Name, Partition: a.Partition.Partition}
+			troubles = append(troubles, health.Trouble{
+				Name: topic.Name, Count: 1, Amount: a.To - a.From,
+				Reason: fmt.Sprintf("%s has the offsets [%d, %d) of %s", a.Key, a.From, a.To, name),
+			})
+		}
+	}
+	return troubles
 }
 
 func errorText(err error) string {

@@ -112,6 +112,14 @@ func (m *Manager) RunRecalls(ctx context.Context, recall Recall) error {
 	}
 }
 
+// RecallNow does the work of RunRecalls for one log that rejects appends until then. Call it before RunRecalls.
+func (m *Manager) RecallNow(ctx context.Context, l *Log, recall Recall) error {
+	if !l.AwaitsRecall() {
+		return nil
+	}
+	return l.recallPast(ctx, m.comparingDiscarded(l, recall))
+}
+
 // recallAll reads the missing leader epochs and producer state from the bucket for every log that awaits them, and
 // reports whether all reads have succeeded.
 func (m *Manager) recallAll(ctx context.Context, recall Recall) bool {

@@ -66,10 +66,12 @@ func (e *erasing) copies() (found []string) {
 	return found
 }
 
-func (e *erasing) order() {
+func (e *erasing) order() { e.orderIn("t") }
+
+func (e *erasing) orderIn(topic string) {
 	list, proof, err := keylist.Read(strings.NewReader(testbed.ErasedKey), keylist.Text, nil)
 	e.Must(err)
-	request := erase.Request{Topic: "t", List: list, Principal: "User:dpo", Digest: proof.Digest}
+	request := erase.Request{Topic: topic, List: list, Principal: "User:dpo", Digest: proof.Digest}
 	e.id = testbed.Try(e.Inspect(1).Eraser().Start(e.Ctx(), request)).OrFail(e.T).ID
 }
 

@@ -3,7 +3,6 @@
 package backup
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -122,16 +121,23 @@ func TestPointsAreCompleteAgainAfterALateUncleanElection(t *testing.T) {
 	})
 }
 
-// The log directory keeps its id, so there is no election. The leader's log is shorter than the backup, and no upload
-// would ever replace the old backup objects.
+// The log directory keeps its id, so there is no election.
 func TestPointsAreCompleteAgainAfterALeaderReturnsWithAShorterLog(t *testing.T) {
+	afterALongOutage(t, "lost with the disk new", func(c *testbed.Cluster) {
+		c.ReplaceDisk(4)
+		c.Begin(4)
+	})
+}
+
+// No upload would ever replace the old backup objects.
+func TestPointsAreCompleteAgainAfterAStalledBackupIsSetAside(t *testing.T) {
 	afterALongOutage(t, "new", func(c *testbed.Cluster) {
 		c.ReplaceDisk(4)
-		logs := c.KeepLogs()
-		c.Begin(4)
-		c.Sleep(aPoint)
-		_, warnings := logs.Take()
-		testbed.ExpectWords(c.T, fmt.Sprint(warnings), "discarding the backup of a partition")
+		c.Start(4)
+		onAllNodes(c, objectstoretest.Rule{When: objectstoretest.KeyContains("/backup/"), Then: objectstoretest.Refuse()})
+		c.Ready(4)
+		endOutage(c)
+		testbed.ExpectEqual(c.T, "set aside", setAside(c), "lost with the disk")
 	})
 }
 

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/firnlog/firn"
+	continuous "github.com/firnlog/firn/tiering/backup"
 	"github.com/firnlog/firn/tiering/objectstore"
 	"github.com/firnlog/firn/tiering/objectstore/objectstoretest"
 )
@@ -131,7 +132,9 @@ func boundedBackup(a *actor) {
 			needed := append(folder.Keys(point), folder.PointKey(point.ID))
 			for key := range a.bucket.AllVersions() {
 				_, name, found := strings.Cut(key, "/backup/")
-				if found && name != "restored" && !slices.Contains(needed, key) {
+				aside, isAside := continuous.ParseAside(key)
+				if found && name != "restored" && !slices.Contains(needed, key) &&
+					!a.excuse("set-aside-backup", isAside && a.mayHaveLost(aside.Partition)) {
 					return fmt.Errorf("the bucket still has %s", key)
 				}
 			}

@@ -162,7 +162,8 @@ func (a *actor) healthIsWell() error {
 func (a *actor) reportsPermittedLoss(finding view.HealthFinding) bool {
 	a.model.mu.Lock()
 	defer a.model.mu.Unlock()
-	return finding.Check == "records_lost" && !slices.ContainsFunc(finding.Topics, func(topic string) bool {
+	aboutLoss := finding.Check == "records_lost" || finding.Check == "backup_set_aside"
+	return aboutLoss && !slices.ContainsFunc(finding.Topics, func(topic string) bool {
 		return !slices.ContainsFunc(a.model.historiesOf(topic), func(h *history) bool { return len(h.losses) > 0 })
 	})
 }

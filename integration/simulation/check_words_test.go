@@ -21,6 +21,7 @@ func alarms() []alarm {
 		{"committed records are lost", lossAllowed},
 		{"discarding local log that lacks the newest records in tiered storage", discardAllowed},
 		{"hidden records are lost", lossAllowed},
+		{"log was shorter than the continuous backup", lossAllowed},
 		{"request handler panicked", nil},
 		{"log rejects appends because it ends before the remote end offset", diskHarmed},
 		{"partition rejects appends", diskHarmed},

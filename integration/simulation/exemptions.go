@@ -60,6 +60,8 @@ func ofLosses() []Exemption {
 		{"compacted-before-loss", limit, "a producer's state has a batch that was compacted for one that was then lost"},
 		{"offset-gap", guarantee, "new records skip the offsets of lost ones"},
 		{"reported-loss", guarantee, "health or a log message reports a permitted loss"},
+		{"hindered-catch-up", guarantee, "an only replica that cannot read its backup serves, and the backup is set aside"},
+		{"set-aside-backup", guarantee, "the bucket keeps the backed-up records that a permitted loss has taken"},
 		{"lost-records-directory", guarantee, "a follower keeps the committed records that it has truncated"},
 	}
 }

@@ -30,6 +30,7 @@ func faults() []part {
 		{name: "metadata-disk-errors", chance: 0.08, overlay: true, strike: metadataDiskErrors},
 		{name: "lost-disk", chance: 0.12, strike: lostDiskFault},
 		{name: "lost-only-replica", chance: 1, needs: []string{"backed-up-replica"}, early: true, strike: lostOnlyReplica},
+		{name: "shorter-only-replica", chance: 1, needs: []string{"unflushed-replica"}, early: true, strike: shorterOnlyReplica},
 		{name: "lost-log-directory", chance: 0.2, needs: []string{"two-directories"}, strike: lostLogDirectory},
 		{name: "corrupt-log", chance: 0.1, strike: corruptLog},
 		{name: "rotten-segments", chance: 0.6, needs: []string{"scrubs"}, strike: rottenSegments},

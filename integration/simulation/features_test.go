@@ -41,6 +41,7 @@ func features() []part {
 		{name: "indexing", chance: 0.5, needs: []string{"tiered-storage"}, begin: indexing},
 		{name: "backup", chance: 0.5, needs: []string{"tiered-storage"}, begin: continuousBackup},
 		{name: "backed-up-replica", chance: 0.3, needs: []string{"backup"}, begin: backedUpReplica},
+		{name: "unflushed-replica", chance: 0.5, needs: []string{"backed-up-replica"}, begin: unflushedReplica},
 		{name: "distant-broker", chance: 0.5, needs: []string{"backup", "dedicated-controllers"}, begin: distantBroker},
 	}
 }

@@ -64,6 +64,8 @@ const (
 	RestoreReusesOffsets = false
 	// ElectionIgnoresBackup holds an unclean election without the records of the continuous backup, and without a ceiling.
 	ElectionIgnoresBackup = false
+	// ShorterLogIgnoresBackup lets an only replica serve a log that is shorter than its backup.
+	ShorterLogIgnoresBackup = false
 	// RestoreOmitsLostOffset leaves the first lost offset of each partition out of a restore's report.
 	RestoreOmitsLostOffset = false
 	// RestoreTakesNewest makes a restore take the newest checkpoint and restore point without checking their segments.

@@ -40,6 +40,7 @@ var (
 	RestoreAbortsCommitted      = chosen == "restore-aborts-committed"
 	RestoreReusesOffsets        = chosen == "restore-reuses-offsets"
 	ElectionIgnoresBackup       = chosen == "election-ignores-backup"
+	ShorterLogIgnoresBackup     = chosen == "shorter-log-ignores-backup"
 	RestoreOmitsLostOffset      = chosen == "restore-omits-lost-offset"
 	RestoreTakesNewest          = chosen == "restore-takes-newest"
 	RestoreIgnoresPoint         = chosen == "restore-ignores-point"

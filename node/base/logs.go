@@ -114,6 +114,13 @@ func (b *Base) openLogs(ctx context.Context, parts *lifecycle.Parts) error {
 	return m.bumpLeaderEpochs(ctx)
 }
 
+// MayLackRecords reports whether the logs may be shorter than they once were: the broker has crashed, or has run since
+// the clean shutdown that its disks show. Call it before the broker registers.
+func (b *Base) MayLackRecords() bool {
+	broker, registered := b.Meta.Image().Broker(b.Config.NodeID)
+	return b.Crashed || registered && b.leftIn >= 0 && b.leftIn < broker.Epoch
+}
+
 // bumpLeaderEpochs starts new leader epochs for this broker's partitions. It retries if the controller changes or fails
 // before it responds, because bumping an epoch twice is harmless.
 func (m *Metadata) bumpLeaderEpochs(ctx context.Context) error {

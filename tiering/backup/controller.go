@@ -39,6 +39,8 @@ type assigned struct {
 	Epoch     kafka.LeaderEpoch
 	Tiered    bool  // whether the partition has a tier state
 	RemoteEnd int64 // the remote end, or the log start offset if that is higher
+	// RemoteEpoch is the leader epoch of the last remote record.
+	RemoteEpoch kafka.LeaderEpoch
 	// RemovedBelow is the tier state's start offset, which does not pass hidden records.
 	RemovedBelow int64
 }
@@ -67,7 +69,8 @@ type controller struct {
 	newest  *Point
 	highest PointID // the highest id of any restore point in the bucket
 	round   uint64
-	running bool // a round is in progress
+	running bool             // a round is in progress
+	aside   map[string]Aside // the objects that are set aside and have not expired, by key
 	// An erasure requested, at time erasedAt, the deletion of all backup objects older than metadata log index
 	// erasedIndex.
 	erasedIndex uint64
@@ -116,7 +119,7 @@ func (s *Service) control(stop, ctx context.Context) {
 func (s *Service) newController(term uint64) *controller {
 	c := &controller{
 		Service: s, term: term, pauseLimit: minPauseLimit, slow: map[kafka.BrokerID]bool{}, completeAt: time.Now(),
-		warnings: limit.Log{Lines: 1, Interval: time.Minute},
+		warnings: limit.Log{Lines: 1, Interval: time.Minute}, aside: map[string]Aside{},
 	}
 	s.controller.Store(c)
 	return c
@@ -248,6 +251,7 @@ func (c *controller) assign(img *image.Image) []assigned {
 			}
 			if p.Tier != nil {
 				one.RemoteEnd, one.RemovedBelow = max(p.Tier.Start, p.Tier.End), p.Tier.Start
+				one.RemoteEpoch = p.Tier.LastEpoch()
 			}
 			next = append(next, one)
 		}
@@ -308,6 +312,7 @@ func (c *controller) load(ctx context.Context) error {
 	defer c.mu.Unlock()
 	c.ledger, c.newest, c.highest, c.round = newLedger(p), p, p.ID, round
 	c.lose(missingKeys(c.location.Keys(p), objects))
+	c.followAside(nil, objects)
 	retry.Wake(c.sweepWake)
 	return nil
 }

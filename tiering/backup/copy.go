@@ -319,10 +319,11 @@ func (c *copier) begin(img *image.Image, l *ledLog, last bool) (*progress, error
 	if l.Kind == Offsets && (l.End < floor || !l.continues(l.sample.End)) {
 		return nil, errors.New("its log has changed since the round began")
 	}
-	if l.End < floor || l.End > floor && !l.continues(l.sample.End) {
-		if l.End > floor {
-			c.options.Logger.Warn("discarding the backup of a partition whose leader lacks some of its records",
-				"partition", l.name.String(), "from", floor, "backup_end", l.End, "high_watermark", l.sample.End)
+	diverged := (l.HasBatches || l.End > floor) && !l.continues(l.sample.End)
+	if l.End < floor || diverged {
+		if diverged {
+			p.Diverged = &divergence{}
+			p.Diverged.Epochs, p.Diverged.End = l.log.EpochsAndEnd()
 		}
 		p.Restarts, p.From, p.End, p.EndEpoch = true, floor, floor, kafka.NoLeaderEpoch
 	} else if l.End == l.sample.End {

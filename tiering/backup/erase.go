@@ -14,9 +14,9 @@ import (
 )
 
 // Erase works toward deleting all versions of the backup objects whose records were copied before the given metadata
-// log index. Newer objects contain no records that were in remote segments at that index. It returns a description of
-// what it is waiting for, or "" when done. Call it on the controller.
-func (s *Service) Erase(ctx context.Context, index uint64) (waitsFor string, err error) {
+// log index. Newer objects contain no records that were in remote segments at that index. It also deletes what is set
+// aside of the topic. It returns a description of what it is waiting for, or "" when done. Call it on the controller.
+func (s *Service) Erase(ctx context.Context, topic kafka.TopicID, index uint64) (waitsFor string, err error) {
 	// While the backup is off, treat every backup object as old, because none is needed.
 	off := s.interval.Load() == 0
 	ctx, cancel := watchdog.WithTimeout(ctx, sweepTimeout)
@@ -41,6 +41,10 @@ func (s *Service) Erase(ctx context.Context, index uint64) (waitsFor string, err
 			}
 			return "the grace period of old backup objects (firn.tier.gc.grace.ms)", nil
 		}
+		// Only now, because until then the older objects could be set aside.
+		if err := s.eraseAside(ctx, location, topic); err != nil {
+			return "", err
+		}
 		// The object versions that Discard leaves in a versioned bucket may have any metadata log index.
 		isObsolete := func(l *listed) bool { return isOlder(l) || l.part == recordsPrefix && s.isOver(cluster, l) }
 		if err := location.purge(ctx, isObsolete); err != nil {
@@ -50,10 +54,12 @@ func (s *Service) Erase(ctx context.Context, index uint64) (waitsFor string, err
 	return "", nil
 }
 
-// firstRecords returns the backup object under records/ with the lowest metadata log index, or the zero value.
+// firstRecords returns the backup object under records/ with the lowest metadata log index, or the zero value. It
+// ignores those that are set aside.
 func (f Location) firstRecords(ctx context.Context) (first listed, err error) {
 	err = f.Bucket.List(ctx, f.prefix(recordsPrefix), "", func(info objectstore.ObjectInfo) error {
-		if l, ours := f.parse(info); ours {
+		_, isAside := ParseAside(info.Key)
+		if l, ours := f.parse(info); ours && !isAside {
 			first = l
 			return fs.SkipAll
 		}

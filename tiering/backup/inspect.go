@@ -16,6 +16,9 @@ func IsObjectName(name string) bool {
 	if base == restoredName {
 		return path.Base(prefix) == "backup"
 	}
+	if _, isAside := ParseAside(recordsPrefix + base); isAside {
+		return true
+	}
 	const numbers = len("00000000000000000000-00000000000000000000-")
 	_, parsed := Location{}.parse(objectstore.ObjectInfo{Key: recordsPrefix + base})
 	return parsed && path.Ext(base) == "" && (len(base) == numbers+20 || len(base) == numbers+32)

@@ -66,7 +66,7 @@ func (l *ledger) follow(partitions []assigned) (changed bool) {
 		if p.Kind != Records {
 			continue
 		}
-		for len(e.Spans) > 0 && e.Spans[0].End <= p.RemoteEnd {
+		for len(e.Spans) > 0 && e.Spans[0].End <= p.replaced(e) {
 			e.From, e.Spans, changed = e.Spans[0].End, e.Spans[1:], true
 		}
 	}
@@ -78,6 +78,15 @@ func (l *ledger) follow(partitions []assigned) (changed bool) {
 		l.entries, changed = kept, true
 	}
 	return changed
+}
+
+// replaced returns the offset below which an entry's batches are known to be in remote segments, or deleted. Segments
+// of a later leader epoch may have other records at their offsets, which only the leader can tell.
+func (p *assigned) replaced(e *Entry) int64 {
+	if p.RemoteEpoch > e.EndEpoch {
+		return p.RemovedBelow
+	}
+	return p.RemoteEnd
 }
 
 // closeGaps restarts the backup of partitions whose backup starts above the remote end, which happens when remote

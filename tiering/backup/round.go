@@ -172,7 +172,8 @@ func (r *round) tasksOf(broker kafka.BrokerID) (tasks []task) {
 		if e := r.ledger.entries[p.ID]; p.Leader == broker {
 			tasks = append(tasks, task{
 				Partition: p.ID, Kind: p.Kind, Epoch: p.Epoch, End: e.End, EndEpoch: e.EndEpoch,
-				FreeBelow: e.freeBelow(elapsedMs, erased), HasBatches: len(e.Spans) > 0, Stalled: e.isStalled(elapsedMs),
+				FreeBelow: e.freeBelow(elapsedMs, erased), HasBatches: len(e.Spans) > 0,
+				Stalled: e.isStalled(elapsedMs) && e.Spans[0].End > p.RemoteEnd,
 			})
 		}
 	}
@@ -187,11 +188,15 @@ func (r *round) copy(ctx context.Context) error { return r.upload(ctx, actionCop
 // the step fails.
 func (r *round) upload(ctx context.Context, a action) error {
 	results := r.call(ctx, step{Action: a}, uploadTimeout+checkTimeout)
+	var objects []Object
+	var copies []progress
+	for _, broker := range slices.Sorted(maps.Keys(results)) {
+		objects, copies = append(objects, results[broker].Objects...), append(copies, results[broker].Copies...)
+	}
+	copies = r.setAside(ctx, copies)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for _, broker := range slices.Sorted(maps.Keys(results)) {
-		r.ledger.add(r.id.Round, r.options.Metadata.ElapsedMs(), results[broker].Objects, results[broker].Copies)
-	}
+	r.ledger.add(r.id.Round, r.options.Metadata.ElapsedMs(), objects, copies)
 	return nil
 }
 

@@ -236,6 +236,7 @@ type Status struct {
 	Objects      int
 	Bytes        int64 // total size of those objects
 	PurgeFailure error // why old versions of deleted objects could not be purged, or nil
+	SetAside     []Aside
 }
 
 // Status returns the current state.
@@ -251,7 +252,7 @@ func (s *Service) Status() Status {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	status.Controls, status.SinceComplete, status.Problem = true, c.sinceComplete(), c.problem
-	status.Damaged = c.damaged
+	status.Damaged, status.SetAside = c.damaged, c.keptAside()
 	if c.newest != nil {
 		status.Objects = len(c.newest.Objects)
 		for _, o := range c.newest.Objects {

@@ -102,6 +102,8 @@ type progress struct {
 	EndEpoch   kafka.LeaderEpoch
 	Bytes      int64
 	ActiveBase int64 // the base offset of the active segment
+	// Diverged is set with Restarts if the earlier objects have records that the leader lacks.
+	Diverged *divergence
 }
 
 // exchange passes the controller's steps to the brokers' long polls, and passes their results back.

@@ -85,7 +85,9 @@ func (s *sweeper) sweep(ctx context.Context) (busy bool, err error) {
 	}
 	c, on := s.controller.Load(), s.interval.Load() > 0
 	var before []string
+	var aside []Aside
 	if on {
+		aside = s.Status().SetAside
 		if before = c.needed(); before == nil {
 			return false, nil // controller.load wakes the sweeper once it has read the newest restore point
 		}
@@ -102,7 +104,7 @@ func (s *sweeper) sweep(ctx context.Context) (busy bool, err error) {
 	}
 	unused := map[kafka.UUID][]listed{s.location.Cluster: objects}
 	if on {
-		objects, busy = c.compare(before, objects)
+		objects, busy = c.compare(before, aside, objects)
 		if unused[s.location.Cluster], err = c.withoutOutcomes(ctx, objects); err != nil {
 			return false, err
 		}
@@ -243,15 +245,17 @@ func (c *controller) neededLocked() []string {
 }
 
 // compare returns the listed objects that are no longer needed, and restarts the backup of partitions whose objects are
-// missing. before holds the keys that were needed before the listing began. watched is true if backup objects still
+// missing. before and aside are what was needed before the listing began. watched is true if backup objects still
 // hold records that are in no remote segment.
-func (c *controller) compare(before []string, objects []listed) (unused []listed, watched bool) {
+func (c *controller) compare(before []string, aside []Aside, objects []listed) (unused []listed, watched bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.followAside(aside, objects)
 	needed := c.neededLocked()
 	isNeeded := func(key string) bool {
 		_, found := slices.BinarySearch(needed, key)
-		return found
+		_, isAside := c.aside[key]
+		return found || isAside
 	}
 	c.lose(slices.DeleteFunc(missingKeys(before, objects), func(key string) bool { return !isNeeded(key) }))
 	for _, l := range objects {
@@ -259,5 +263,5 @@ func (c *controller) compare(before []string, objects []listed) (unused []listed
 			unused = append(unused, l)
 		}
 	}
-	return unused, len(c.ledger.objects) > 0
+	return unused, len(c.ledger.objects) > 0 || len(c.aside) > 0
 }

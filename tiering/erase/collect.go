@@ -68,7 +68,7 @@ func (c controllerRole) awaitBackup(ctx context.Context, e *image.Erasure) error
 	if cause := paused(c.options.Metadata.Image(), e); cause != "" {
 		return waitError(cause)
 	}
-	waitsFor, err := c.options.EraseBackup(ctx, e.StageIndex)
+	waitsFor, err := c.options.EraseBackup(ctx, e.TopicID, e.StageIndex)
 	if err == nil && waitsFor != "" {
 		return waitingFor("%s", waitsFor)
 	}

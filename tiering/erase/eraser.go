@@ -73,7 +73,7 @@ type Options struct {
 	Owns func(ctx context.Context) error
 	// EraseBackup requests the deletion of the backup objects from before a metadata log index. waitsFor describes what
 	// the deletion is waiting for, or is "" when it is done. EraseBackup may be nil. See backup.Service.Erase.
-	EraseBackup func(ctx context.Context, index uint64) (waitsFor string, err error)
+	EraseBackup func(ctx context.Context, topic kafka.TopicID, index uint64) (waitsFor string, err error)
 	// Checkpoint makes the controller write any pending checkpoint now, without waiting for the interval.
 	Checkpoint func(ctx context.Context) error
 	Grace      time.Duration // firn.tier.gc.grace.ms

@@ -71,6 +71,9 @@ func breakages() map[string]breakage {
 		"election-ignores-backup":  {"lost-only-replica", "has lost records of the backup", "", ""},
 		"restore-takes-newest":     {"lagging-copies", "without consent", "", ""},
 		"restore-ignores-point":    {"restore-points", "the bucket has a restore point", "", ""},
+		"shorter-log-ignores-backup": {
+			"shorter-only-replica", "has returned without records of its backup", "", "",
+		},
 		"restore-omits-lost-offset": {
 			"", "does not list it as lost", "restore", "",
 		},
