@@ -213,7 +213,7 @@ func apiOptions(b *base.Base, p *partitions) api.Options {
 		Forwarder: forwarder{b.Meta}, Audit: b.Audit, Authorizer: b.Authorizer, Questions: p.questions,
 		Logger: b.Logger, Metadata: b.Meta, Replicas: p.replicas, MetadataAge: b.MetadataAge,
 		Placement:   placement{room: b.Logs.RoomForLogs, quorum: b.Meta, logger: b.Logger},
-		BackedUp:    p.membership.elections,
+		BackedUp:    p.elections,
 		ProducerIDs: p.producerIDs, Groups: p.coordinators.Groups, Transactions: p.coordinators.Transactions,
 		Joiner: p.coordinators.Joiner(), Shares: p.shares, Memory: b.Memory,
 		BrokerID: b.Config.NodeID, Layers: b.Layers,

@@ -63,7 +63,7 @@ func newMembership(b *base.Base) *membership {
 			}
 			return topicConfig(b, img, topic).MinInsyncReplicas
 		},
-		Recalled: recalled, Defer: m.elections.TakeLost, Probing: m.probing, Registerer: b.Registerer,
+		Recalled: recalled, Defer: m.elections.Take, Probing: m.probing, Registerer: b.Registerer,
 		Unclean: func(img *image.Image, topic image.TopicInfo) bool {
 			return topicConfig(b, img, topic).UncleanLeaderElection
 		},

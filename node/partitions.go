@@ -69,6 +69,7 @@ type partitions struct {
 	schemas      *schemas.Service
 
 	membership  *membership
+	elections   *elections
 	directories *directories
 	reports     reports
 	rebalancer  *rebalance.Rebalancer
@@ -96,7 +97,7 @@ func newPartitions(parts *lifecycle.Parts, b *base.Base, h *history, m *membersh
 	p.coordinators = coordination.New(coordination.Options{
 		Logger: b.Logger, Registerer: b.Registerer, BrokerID: b.Config.NodeID, Metadata: b.Meta, Peers: p.peers,
 		Saved: b.Meta, Sources: b.Meta, Replicas: p.replicas, Views: b.State.Space(state.SpaceCoordinator), Now: b.Now,
-		Memory: b.Memory,
+		Memory: b.Memory, Brokers: p.questions,
 		StreamsGroups: func(img *image.Image) config.StreamsGroups {
 			live, _ := b.At(img)
 			return live.StreamsGroups
@@ -112,6 +113,7 @@ func newPartitions(parts *lifecycle.Parts, b *base.Base, h *history, m *membersh
 		Verifies: func() bool { return b.Live().VerifyTransactions },
 	})
 	parts.OnStop(p.coordinators.Drain)
+	p.elections = connectElections(b, h, p)
 	h.tier.SetCommits(p.coordinators.Commits)
 	h.tier.SetOutcomes(h.rewriter.WasCommitted)
 	looked := &upkeep.Partitions{

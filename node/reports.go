@@ -83,7 +83,7 @@ func newReports(b *base.Base, h *history, p *partitions) reports {
 			FS: b.FS, Logs: b.Logs, Replicas: p.replicas, Groups: p.coordinators.Groups, Leaders: leaders, Cleaner: p.cleaner,
 			Tier: h.tier, Verifier: h.verifier, Checkpoints: h.checkpoints, Guard: h.guard, Proof: h.proof,
 			Fetcher: p.fetcher, Unloaded: p.coordinators.Unloaded, Self: p.self, Shares: p.shares,
-			Elections:      electionsHealth(p.membership.elections),
+			Elections:      func(report *health.Report) { p.elections.report(report, p.replicas) },
 			EvictableBytes: p.evictor.EvictableBytes,
 			Registry:       func() *health.Registry { return registryHealth(b, p) },
 		},

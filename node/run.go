@@ -38,7 +38,8 @@ func (n *Node) run() {
 	parts.Run("retention", p.retention.Run)
 	// Stops before the logs, coordinators and checkpoint writer, which its final restore point needs.
 	parts.Run("backup", p.backup.Run)
-	parts.Run("elections", func(ctx context.Context) error { return runElections(ctx, b, h, p) })
+	parts.Run("elections", p.elections.run)
+	parts.Run("elections of a dedicated controller", p.elections.takeFromController)
 	parts.Run("eviction", p.evictor.Run)
 	parts.Run("compaction", func(ctx context.Context) error {
 		context.AfterFunc(ctx, h.rewriter.Stop)

@@ -85,6 +85,11 @@ type Report struct {
 	// those that the node has elected that way within the last hour.
 	// In Converted, Amount counts the transactions that were aborted although their outcome is unknown.
 	Converting, Converted []Trouble `json:",omitempty"`
+	// ConvertedPartitions names the partitions of Converted, which other nodes may have elected too.
+	ConvertedPartitions []string `json:",omitempty"`
+	// Replaceable names the topics in Offline that have an only replica whose log an unclean election could replace with
+	// its continuous backup.
+	Replaceable []string `json:",omitempty"`
 	// Verified is the result of the node's last verification of the bucket.
 	Verified Verified
 	// Objects are the missing or corrupt objects that the node has found, and that are not repaired yet.

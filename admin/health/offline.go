@@ -54,6 +54,11 @@ func (j *judge) offlineAdvice(offline *subject) string {
 
 func (j *judge) converted() {
 	s := j.topicsWith(func(r *Report) []Trouble { return r.Converted })
+	var partitions []string
+	for i := range j.Reports {
+		partitions = append(partitions, j.Reports[i].ConvertedPartitions...)
+	}
+	s.count -= len(partitions) - len(slices.Compact(slices.Sorted(slices.Values(partitions))))
 	what := s.of("partition") + " had an unclean election with the continuous backup"
 	guessed := j.topicsWith(func(r *Report) []Trouble {
 		return slices.DeleteFunc(slices.Clone(r.Converted), func(t Trouble) bool { return t.Amount == 0 })
@@ -64,7 +69,8 @@ func (j *judge) converted() {
 		s.example = guessed.example
 	}
 	j.find("partitions_from_backup", view.Notice, s, what+because(s.example.Reason)+".",
-		"Records after the last restore point are lost, unless the new leader had them. The log of "+
+		"Records after the last restore point are lost, unless the new leader had them. Restart idempotent producers "+
+			"that stop with a sequence error because they had written such records. The log of "+
 			ids("broker", s.brokers)+" has the offsets of each partition. This notice ends after an hour.")
 }
 
@@ -76,10 +82,21 @@ func (j *judge) offlineLogAdvice() string {
 		return slices.DeleteFunc(slices.Clone(r.Offline), func(t Trouble) bool {
 			only, shared := j.replicaKinds(t.Name, r.Node)
 			replicated = replicated || shared || !only
-			return !only
+			return !only || slices.Contains(r.Replaceable, t.Name)
+		})
+	})
+	backedUp := j.topicsWith(func(r *Report) []Trouble {
+		return slices.DeleteFunc(slices.Clone(r.Offline), func(t Trouble) bool {
+			return !slices.Contains(r.Replaceable, t.Name)
 		})
 	})
 	var advice []string
+	if backedUp.count > 0 {
+		advice = append(advice, "There is no other replica of "+backedUp.topics.text("topic")+". The broker's log has the "+
+			"cause. If you can repair the files or put them back, do so and restart the broker. Otherwise `firn cluster "+
+			"elect-leaders "+backedUp.topics.first("TOPIC")+" --unclean` brings back the records of the continuous backup, "+
+			"and sets the files aside, which may have newer ones.")
+	}
 	if single.count > 0 {
 		advice = append(advice, "There is no other replica from which to repair "+single.topics.text("topic")+". "+
 			"The broker's log has the cause, and `firn log verify PATH` finds the damage. Put the file back from a backup, "+

@@ -77,7 +77,7 @@ func (w *Watch) Report(ctx context.Context, request HealthRequest) (health.Repor
 	w.reportStalls(&report)
 	report.Search, report.Registry, report.Tables = w.search(), w.Registry(), w.tables()
 	report.Corrupt, report.Outrun, report.KeptForTables = w.corrupt(ctx), w.outrun(), w.keptForTables()
-	report.Converting, report.Converted = w.Elections()
+	w.Elections(&report)
 	report.Objects, report.OversizedGroups = w.damagedObjects(), w.oversizedGroups()
 	report.Verified, report.Bucket = w.verified(), w.askBucket(ctx, request.SkipPing)
 	return report, nil

@@ -27,6 +27,10 @@ func (w *Watch) search() *health.Search {
 	if len(wanted) == 0 {
 		return nil
 	}
+	maps.DeleteFunc(wanted, func(tp kafka.TopicPartition, _ kafka.TopicID) bool {
+		p, found := w.Image().Partition(tp)
+		return found && p.Directory(w.NodeID) == kafka.LostDirectory() // the operator has already given up its files
+	})
 	paths, found := w.Logs.FindUnserved(wanted), troubles{}
 	byPath := func(a, b kafka.TopicPartition) int { return strings.Compare(paths[a], paths[b]) }
 	for _, tp := range slices.SortedFunc(maps.Keys(paths), byPath) {

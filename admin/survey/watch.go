@@ -49,8 +49,8 @@ type Watch struct {
 	CertificateEnds func() map[string]time.Time // certificate expiry times, by listener
 	IgnoredSettings func() []string
 	Registry        func() *health.Registry
-	Occupants       func() []string                             // see health.Report.Occupants
-	Elections       func() (waiting, finished []health.Trouble) // see health.Report.Converting
+	Occupants       func() []string      // see health.Report.Occupants
+	Elections       func(*health.Report) // adds the unclean elections to a report that has its offline logs
 	EvictableBytes  func(dir string) int64
 
 	MetadataDir        string

@@ -26,6 +26,9 @@ type Elections interface {
 
 // BackedUpElections holds unclean elections that first take the records of the continuous backup.
 type BackedUpElections interface {
+	// GiveUpOffline takes the leadership from those of the wanted partitions whose only log is offline and has a backup,
+	// so that Take accepts them. The metadata image has the change when it returns.
+	GiveUpOffline(ctx context.Context, img *image.Image, wanted []kafka.TopicIDPartition) error
 	// Take starts the election of a partition. It returns false if the partition has a leader or no backup.
 	Take(img *image.Image, id kafka.TopicIDPartition) bool
 	// Await waits for the election that Take has started, if any. If ctx ends first, the error says what it waits for.
@@ -59,9 +62,15 @@ func (h *Handlers) electLeaders(req *wire.Request, request *kmsg.ElectLeadersReq
 		if all && known {
 			request.Topics = allPartitions(before)
 		}
-		after, failure := before, error(nil)
+		var failure error
+		if request.ElectionType == electUnclean && h.options.BackedUp != nil {
+			failure = commitError(h.options.BackedUp.GiveUpOffline(ctx, before, idsOf(before, request.Topics)))
+			resp.ErrorCode = int16(kafka.CodeOf(failure))
+			before = h.options.Metadata.Image()
+		}
+		after := before
 		var waits map[kafka.TopicPartition]error
-		if known {
+		if known && failure == nil {
 			after, waits, failure = h.elect(ctx, before, request.Topics, request.ElectionType)
 		}
 		for i := range request.Topics {
@@ -117,6 +126,18 @@ func allPartitions(img *image.Image) (topics []kmsg.ElectLeadersRequestTopic) {
 	return topics
 }
 
+// idsOf returns the requested partitions of the topics that exist.
+func idsOf(img *image.Image, topics []kmsg.ElectLeadersRequestTopic) (ids []kafka.TopicIDPartition) {
+	for i := range topics {
+		if topic, found := img.Topic(topics[i].Topic); found {
+			for _, partition := range topics[i].Partitions {
+				ids = append(ids, kafka.TopicIDPartition{ID: topic.ID, Partition: partition})
+			}
+		}
+	}
+	return ids
+}
+
 // possible reports whether err, as returned by the function election, means that the partition needs an election.
 func possible(err error) bool {
 	return errors.Is(err, kafka.EligibleLeadersNotAvailable) || errors.Is(err, kafka.PreferredLeaderNotAvailable)
@@ -141,18 +162,11 @@ func (h *Handlers) elect(
 	ctx context.Context, img *image.Image, topics []kmsg.ElectLeadersRequestTopic, kind int8,
 ) (_ *image.Image, waits map[kafka.TopicPartition]error, err error) {
 	var wanted, taken []kafka.TopicIDPartition
-	for i := range topics {
-		topic, found := img.Topic(topics[i].Topic)
-		for _, partition := range topics[i].Partitions {
-			if !found {
-				continue
-			}
-			id := kafka.TopicIDPartition{ID: topic.ID, Partition: partition}
-			if kind == electUnclean && h.options.BackedUp != nil && h.options.BackedUp.Take(img, id) {
-				taken = append(taken, id)
-			} else {
-				wanted = append(wanted, id)
-			}
+	for _, id := range idsOf(img, topics) {
+		if kind == electUnclean && h.options.BackedUp != nil && h.options.BackedUp.Take(img, id) {
+			taken = append(taken, id)
+		} else {
+			wanted = append(wanted, id)
 		}
 	}
 	find := h.options.Placement.ElectPreferred

@@ -49,9 +49,24 @@ func (p *Partition) place() kafka.UUID {
 	return p.directory
 }
 
+// isGivenUpAsLost reports whether an unclean election replaces the log where only kafka.LostDirectory lets the next one
+// start: in the same log directory, or on a single node.
+func (p *Partition) isGivenUpAsLost(img *image.Image) bool {
+	own := p.manager.options.BrokerID
+	if spec, found := img.PartitionByID(p.id); found && spec.Directory(own) == kafka.LostDirectory() {
+		return true
+	}
+	broker, registered := img.Broker(own)
+	return img.Alone() && registered && !broker.Serves(p.place())
+}
+
 // giveUp discards the log of a partition that is about to be recreated in another log directory.
 func (m *Manager) giveUp(p *Partition) {
-	if err := m.options.Logs.GiveUp(p.topicPartition, p.id.ID, p.place()); err != nil {
+	from := p.place()
+	if p.isGivenUpAsLost(m.newest()) {
+		from = kafka.LostDirectory()
+	}
+	if err := m.options.Logs.GiveUp(p.topicPartition, p.id.ID, from); err != nil {
 		m.options.Logger.Error("failed to discard log",
 			"partition", p.topicPartition.String(), "err", err)
 	}

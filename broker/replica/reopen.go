@@ -62,7 +62,7 @@ func (m *Manager) reportUnserved(fresh []opening, logs []storage.CreatedLog) {
 	var cause error
 	for i := range fresh {
 		switch one, err := &fresh[i], logs[i].Err; {
-		case err == nil:
+		case err == nil, one.log.Directory == kafka.LostDirectory(): // the unclean election logs its own progress
 		case one.log.Copied || one.spec.CanSpare(m.options.BrokerID):
 			spared, cause = append(spared, one.partition.topicPartition), err
 		default:

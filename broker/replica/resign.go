@@ -25,7 +25,7 @@ func (p *Partition) resigns() bool {
 	switch {
 	case !found || !p.manager.registered(img):
 		return false
-	case len(spec.Replicas) > 1 && (spec.Leader == own || spec.Leader == kafka.NoBroker) && p.logIsOffline():
+	case len(spec.Replicas) > 1 && (spec.Leader == own || spec.Leader == kafka.NoBroker) && p.LogIsOffline():
 		return true // resign even as the last in-sync replica, so that an unclean election avoids this log
 	case !spec.CountsOn(own):
 		return log != nil && p.damage() != nil && p.manager.isReplaceable(spec) && !p.mayBeReplaced(spec)
@@ -44,7 +44,7 @@ func (p *Partition) resignation() (request command.ISRChange, wanted bool) {
 	if !p.resigns() {
 		return request, false
 	}
-	request = command.Resignation(p.id, p.logIsOffline())
+	request = command.Resignation(p.id, p.LogIsOffline())
 	if _, err := p.usableLog(); err == nil && found && seen.CountsOn(p.manager.options.BrokerID) {
 		// The complement of the epoch makes the resignation conditional; older controllers ignore the condition.
 		request.PartitionEpoch = ^seen.PartitionEpoch
@@ -52,7 +52,8 @@ func (p *Partition) resignation() (request command.ISRChange, wanted bool) {
 	return request, true
 }
 
-func (p *Partition) logIsOffline() bool { return p.manager.options.Logs.Offline(p.topicPartition) }
+// LogIsOffline reports whether the log is offline although its log directory is online.
+func (p *Partition) LogIsOffline() bool { return p.manager.options.Logs.Offline(p.topicPartition) }
 
 // offerResignation queues the replica's resignation with the ISR changes if one is needed. Once the replica has left
 // the ISR, it triggers the replacement of a corrupt log.

@@ -236,6 +236,10 @@ func (m *Manager) chooseDirectory(wanted kafka.UUID) (*directory, error) {
 	if wanted.IsZero() {
 		return m.emptiestDirectory()
 	}
+	if wanted == kafka.LostDirectory() {
+		return nil, fmt.Errorf("an unclean election has set its log aside, and has not finished: %w",
+			kafka.KafkaStorageError)
+	}
 	for _, dir := range m.dirs {
 		if dir.id == wanted {
 			return dir, dir.err()

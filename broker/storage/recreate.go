@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"bytes"
 	"fmt"
 	"path"
 
@@ -14,7 +15,8 @@ import (
 
 // GiveUp discards a log whose replica is now assigned to another log directory. from is the id of its old log
 // directory. The partition directory is renamed as a stray, which an erasure can remove. Files in a failed log
-// directory are left unchanged.
+// directory are left unchanged. If from is kafka.LostDirectory, an unclean election replaces an only replica, whose
+// records are therefore kept as lost ones.
 func (m *Manager) GiveUp(tp kafka.TopicPartition, id kafka.TopicID, from kafka.UUID) error {
 	m.mu.Lock()
 	l, unopened := m.logs[tp], m.offline[tp]
@@ -47,6 +49,9 @@ func (m *Manager) GiveUp(tp kafka.TopicPartition, id kafka.TopicID, from kafka.U
 	if dir == nil || dir.err() != nil || m.isGone(partitionDir) {
 		return nil
 	}
+	if from == kafka.LostDirectory() && hasRecords(m.env.fs, partitionDir) {
+		return dir.failIfDiskError(m.renameToLost(dir.path, partitionDir, tp))
+	}
 	if _, err := m.putAside(dir, partitionDir, tp, id, "an outdated copy of a log"); err != nil {
 		return fmt.Errorf("rename the outdated log %s, which blocks erasures until the broker is restarted: %w",
 			partitionDir, dir.failIfDiskError(err))
@@ -76,14 +81,16 @@ func (l *Log) belongsHere() bool {
 }
 
 // moveIn records a new log's log directory in the state database, if it is the assigned one. If the partition was in
-// another log directory before, it resets the saved state, so that the old records are not reported as missing.
+// another log directory before, or was given up as lost, it resets the saved state, so that the old records are not
+// reported as missing.
 func (m *Manager) moveIn(l *Log, wanted *NewLog) error {
-	if !l.belongsHere() {
-		return nil
-	}
 	data, err := l.env.store.Get(l.keys.kind(homeKind))
 	if err != nil {
 		return err
+	}
+	wasLost := bytes.Equal(data, appendHome(kafka.LostDirectory())) // on a single node, no other log moves in
+	if !l.belongsHere() && !wasLost {
+		return nil
 	}
 	if data != nil {
 		home, err := parseHome(data)

@@ -56,15 +56,15 @@ func (c *Coordinator) Inquire(ctx context.Context, journals Journals, producers 
 	return records, nil
 }
 
-// deletedTimeout is the time that an ongoing transaction has left once the last upload of a deleted partition waits for
-// it. Most transactions end sooner, and an undo waits longer than this for the upload.
+// deletedTimeout is the time that an ongoing transaction has left once the last upload of a deleted partition, or an
+// automatic unclean election, waits for it. Most transactions end sooner, and an undo or election waits longer.
 const deletedTimeout = 5 * time.Second
 
 // hurry shortens the timeout of an ongoing transaction that includes a deleted partition.
 func (r *registry) hurry(id string, deleted kafka.TopicPartition) {
 	deadline := time.Now().Add(deletedTimeout)
 	if e, found := r.ids[id]; found && e.State == Ongoing && e.has(deleted) && deadline.Before(e.deadline) {
-		r.options.Logger.Info("shortening the timeout of a transaction that has records in a deleted topic",
+		r.options.Logger.Info("shortening the timeout of a transaction that a deleted or offline partition waits for",
 			"transactional_id", id, "partition", deleted.String(), "timeout", deletedTimeout)
 		e.deadline = deadline
 		r.alarm.set(deadline)

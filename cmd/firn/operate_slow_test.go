@@ -3,10 +3,14 @@
 package main
 
 import (
+	"errors"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
+	node "github.com/firnlog/firn"
 	"github.com/firnlog/firn/cmd/firn/cli"
 )
 
@@ -43,4 +47,32 @@ func TestOperateElections(t *testing.T) {
 	s.expectWords(t, "cluster elect-leaders lost", cli.ExitFailed, "all 2 elections failed")
 	await("cluster elect-leaders lost:1 --unclean", "elected")
 	s.expectWords(t, "cluster elect-leaders --unclean --all", 0, "of 1 partition loses", "lost   0          elected")
+}
+
+func TestOperateElectionReplacesTheOfflineLogOfASingleNode(t *testing.T) {
+	t.Parallel()
+	sources := node.Sources{DataDir: t.TempDir(), Set: []string{
+		"listeners=PLAINTEXT://127.0.0.1:0", "firn.http.listener=127.0.0.1:0", "firn.object.store=file://" + t.TempDir(),
+	}}
+	running := runNode(t, sources)
+	s := shell{broker: running.Addr()}
+	s.ok(t, "", "topic create untiered -c remote.storage.enable=false")
+	for _, topic := range []string{"orders", "intact"} {
+		s.ok(t, "", "topic create "+topic)
+	}
+	for _, topic := range []string{"orders", "intact", "untiered"} {
+		s.ok(t, "first\nsecond\n", "produce "+topic)
+	}
+	err := running.Stop(t.Context()) // takes a last restore point
+	for _, folder := range []string{"orders-0", "untiered-0"} {
+		err = errors.Join(err, os.RemoveAll(filepath.Join(sources.DataDir, "log", folder)))
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.broker = runNode(t, sources).Addr()
+	s.expectWords(t, "cluster elect-leaders --unclean --dry-run", 0, "of 2 partitions", "orders", "untiered")
+	s.expectWords(t, "cluster elect-leaders untiered --unclean", cli.ExitFailed, "only if the continuous backup covers")
+	s.expectWords(t, "cluster elect-leaders orders --unclean", 0, "elected", "restart idempotent producers")
+	s.expectWords(t, "consume orders -n 2", 0, "first", "second")
 }

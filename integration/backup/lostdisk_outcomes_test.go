@@ -16,7 +16,6 @@ import (
 
 	"github.com/firnlog/firn/integration/machine"
 	"github.com/firnlog/firn/integration/testbed"
-	"github.com/firnlog/firn/internal/defect"
 )
 
 // The producer has no KIP-890, like librdkafka, so its transactions share an epoch.
@@ -45,9 +44,9 @@ func TestElectionDoesNotCommitAnAbortedTransaction(t *testing.T) {
 
 // electAfterTwoCommits loses a commit marker. The restore point has all records of that transaction, whose commit was
 // acknowledged and is visible in u.
-func electAfterTwoCommits(c *testbed.Cluster) (lost int64) {
+func electAfterTwoCommits(c *testbed.Cluster, options ...kgo.Opt) (lost int64) {
 	c.CreateOn([]int{1, 2, 3}, "u", nil)
-	producer := c.Client(kgo.TransactionalID("busy"))
+	producer := c.Client(append(options, kgo.TransactionalID("busy"))...)
 	write(c, c.Client(), "t", 0, "a")
 	c.Must(producer.BeginTransaction())
 	write(c, producer, "t", 0, "debit")
@@ -68,15 +67,24 @@ func electAfterTwoCommits(c *testbed.Cluster) (lost int64) {
 }
 
 func TestElectionDoesNotAbortACommittedTransaction(t *testing.T) {
-	if defect.Expect(t, "a coordinator keeps only the outcome of a producer's last transaction",
-		`^records.*"a debit( new)?",.*"a( new)?",`) {
-		return
+	for name, versions := range map[string]*kversion.Versions{"KIP-890": kversion.Stable(), "older": kversion.V3_5_0()} {
+		t.Run(name, func(t *testing.T) {
+			besideOnlyReplica(t, nil, func(c *testbed.Cluster) {
+				expectBack(c, "a debit", electAfterTwoCommits(c, kgo.MaxVersions(versions)))
+				if text := healthText(c); strings.Contains(text, "unknown outcome") {
+					c.Errorf("health reports %s", text)
+				}
+			})
+		})
 	}
-	besideOnlyReplica(t, nil, func(c *testbed.Cluster) { expectBack(c, "a debit", electAfterTwoCommits(c)) })
 }
 
+// atLevel12 starts a cluster whose restore points do not say how far __transaction_state had come, and whose dedicated
+// controllers hold their own elections.
+const atLevel12 = "firn.initial.version=12"
+
 func TestElectionNamesATransactionOfUnknownOutcome(t *testing.T) {
-	besideOnlyReplica(t, nil, func(c *testbed.Cluster) {
+	besideOnlyReplica(t, []string{atLevel12}, func(c *testbed.Cluster) {
 		logs := c.KeepLogs()
 		for id := 1; id <= 3; id++ { // only a node that starts later writes there
 			c.Stop(id)
@@ -161,7 +169,7 @@ func TestAutomaticElectionOnAnotherBrokerTakesTheBackup(t *testing.T) {
 	})
 }
 
-// Broker 5 has copied records after the restore point, at the offset where the conversion aborts a transaction.
+// Broker 5 has copied records after the restore point, at the offset where a conversion would abort a transaction.
 func TestElectionOfANewReplicaThatIsAheadOfTheBackup(t *testing.T) {
 	besideOnlyReplica(t, nil, func(c *testbed.Cluster) {
 		c.Begin(5, 6)
@@ -183,7 +191,7 @@ func TestElectionOfANewReplicaThatIsAheadOfTheBackup(t *testing.T) {
 		c.Begin(5)
 		c.Sleep(2 * time.Minute)
 		c.Must(c.Elect(kadm.ElectLiveReplica, "t"))
-		expectBack(c, "a b", 5)
+		expectBack(c, "a b x y z", 5)
 	})
 }
 
@@ -219,8 +227,8 @@ func TestSingleNodeGetsTheBackupOfALostLogDirectoryWithAnOpenTransaction(t *test
 
 // besideDedicatedController loses the only replica of t, with an open transaction, and waits for an automatic election.
 // The controller has no listener for brokers, so its file does not name one.
-func besideDedicatedController(t *testing.T, body func(c *testbed.Cluster, lost int64)) {
-	settings := []string{"firn.backup.interval.ms=5000", "unclean.leader.election.enable=true"}
+func besideDedicatedController(t *testing.T, settings []string, body func(c *testbed.Cluster, lost int64)) {
+	settings = append(settings, "firn.backup.interval.ms=5000", "unclean.leader.election.enable=true")
 	testbed.InCluster(t, 1, 1, settings, func(c *testbed.Cluster) {
 		c.ControllersOnly([]int{1}, 2, 3)
 		for id := 2; id <= 4; id++ {
@@ -243,11 +251,7 @@ func besideDedicatedController(t *testing.T, body func(c *testbed.Cluster, lost 
 }
 
 func TestAutomaticElectionOnADedicatedControllerEndsOpenTransactions(t *testing.T) {
-	if defect.Expect(t, "a dedicated controller asks the coordinators through the inter-broker listener",
-		`^t is still offline: .*it has no inter-broker listener`) {
-		return
-	}
-	besideDedicatedController(t, func(c *testbed.Cluster, lost int64) {
+	besideDedicatedController(t, nil, func(c *testbed.Cluster, lost int64) {
 		if c.LeaderOf("t", 0) < 0 {
 			c.Fatalf("t is still offline: %s", c.Findings(2))
 		}
@@ -256,7 +260,7 @@ func TestAutomaticElectionOnADedicatedControllerEndsOpenTransactions(t *testing.
 }
 
 func TestHealthNamesTheCommandThatFinishesTheElectionOfADedicatedController(t *testing.T) {
-	besideDedicatedController(t, func(c *testbed.Cluster, lost int64) {
+	besideDedicatedController(t, []string{atLevel12}, func(c *testbed.Cluster, lost int64) {
 		testbed.ExpectWords(c.T, fmt.Sprint(c.Findings(2)), "`firn cluster elect-leaders t --unclean`")
 		c.Must(c.Elect(kadm.ElectLiveReplica, "t"))
 		expectBack(c, "a b", lost)
@@ -281,24 +285,6 @@ func TestAnotherBrokerGetsTheBackupOfADeletedFolder(t *testing.T) {
 		c.MoveReplicas("t", 0, 1)
 		c.Sleep(5 * time.Second)
 		c.Must(c.Elect(kadm.ElectLiveReplica, "t"))
-		expectBack(c, "a b c", 2)
-	})
-}
-
-// No election is possible, because the broker stays the leader. This follows "If no copy is intact" in the repair guide.
-func TestOnlyReplicaGetsItsBackupAfterItsFolderIsDeleted(t *testing.T) {
-	if defect.Expect(t, "an only replica stays the leader while its log is offline",
-		`^records.*"a b c( new)?",.*"(new)?",`) {
-		return
-	}
-	besideOnlyReplica(t, nil, func(c *testbed.Cluster) {
-		deleteFolderOfOnlyReplica(c)
-		if err := c.Elect(kadm.ElectLiveReplica, "t"); err != nil {
-			fmt.Fprintln(t.Output(), "election:", err)
-			c.DeleteTopic("t")
-			c.Sleep(time.Minute)
-			c.UndoTopic("t", `{"accept_loss": true}`)
-		}
 		expectBack(c, "a b c", 2)
 	})
 }

@@ -155,6 +155,7 @@ func TestSingleNodeGetsTheBackupOfALostLogDirectory(t *testing.T) {
 		c.Sleep(2 * aPoint)
 		onAllNodes(c, refuseBackup())
 		write(c, c.Client(), "t", 0, "lost")
+		c.Sleep(2 * time.Second) // the state database then has the end of the log
 		c.Crash(machine.LoseNothing, 1)
 		if files := c.Member(1).Disks.Files; !strings.Contains(fmt.Sprint(files.List(old)), "t-0") {
 			old = other

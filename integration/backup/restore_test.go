@@ -303,7 +303,7 @@ func TestRestoreFollowsTheLeaderOfAnUncleanElection(t *testing.T) {
 		})
 		write(c, c.Client(), "t", 0, "a")
 		c.Stop(3)
-		write(c, c.Client(), "t", 0, "lost too")
+		write(c, c.Client(), "t", 0, "backed up")
 		c.Sleep(2 * aPoint)
 		c.Crash(machine.LoseNothing, 2)
 		c.Begin(3)
@@ -312,7 +312,7 @@ func TestRestoreFollowsTheLeaderOfAnUncleanElection(t *testing.T) {
 		c.Sleep(3 * aPoint)
 		loseAllDisks(c)
 		restore(c, firn.RestoreOptions{})
-		testbed.ExpectEqual(c.T, "records", committed(c, "t", 0), "a b c d")
+		testbed.ExpectEqual(c.T, "records", committed(c, "t", 0), "a backed up b c d")
 	})
 }
 

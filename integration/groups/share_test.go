@@ -74,6 +74,7 @@ func TestShareGroupReadsBucketAndWritesDeadLetters(t *testing.T) {
 
 func TestShareGroupGetsNewRecordsAtOldOffsets(t *testing.T) {
 	testbed.InReplicated(t, 1, func(c *testbed.Cluster) {
+		c.DisableBackup() // so that the election reuses offsets
 		c.ConfigureWorkers()
 		c.CoordinatorOf("workers")
 		c.CreateOn([]int{1, 2}, "t", map[string]string{"min.insync.replicas": "1", "unclean.leader.election.enable": "true"})

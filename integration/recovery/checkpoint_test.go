@@ -72,6 +72,7 @@ func TestMissedRecreationOfATopicKeepsBoth(t *testing.T) {
 
 func TestMissedUploadsReplaceADivergentLog(t *testing.T) {
 	testbed.WithOneVoter(t, func(c *testbed.Cluster) {
+		c.DisableBackup() // so that the election reuses offsets
 		c.Begin(2)
 		c.CreateOn([]int{4, 2}, "t", testbed.Tiered(map[string]string{
 			"min.insync.replicas": "1", "unclean.leader.election.enable": "true", "local.retention.ms": "-2",

@@ -95,6 +95,7 @@ func TestMissedRecreationDoesNotUploadADivergentLog(t *testing.T) {
 	for _, count := range []int{10, 20} {
 		t.Run(fmt.Sprint(count), func(t *testing.T) {
 			testbed.WithOneVoter(t, func(c *testbed.Cluster) {
+				c.DisableBackup() // so that the election reuses offsets
 				c.Begin(2)
 				c.CreateOn([]int{4, 2}, "t", testbed.Tiered(map[string]string{
 					"min.insync.replicas": "1", "unclean.leader.election.enable": "true", "local.retention.ms": "-2",

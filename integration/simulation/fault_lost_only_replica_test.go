@@ -103,8 +103,8 @@ func (h *history) followComeback() {
 }
 
 // awaitsBackup reports whether the guarantees allow a ceiling before the next election: the partition has a backup and
-// no leader, and an operator has requested an unclean election, a reassignment is adding a replica, or the broker of a
-// replica runs without its log directory.
+// no leader, and an operator has requested an unclean election, its topic enables them, a reassignment is adding a
+// replica, or the broker of a replica runs without its log directory.
 func (h *history) awaitsBackup() bool {
 	img := h.model.newest
 	lostDisk := slices.ContainsFunc(h.spec.Replicas, func(id kafka.BrokerID) bool {
@@ -112,5 +112,6 @@ func (h *history) awaitsBackup() bool {
 		return registered && !broker.Serves(h.spec.Directory(id))
 	})
 	return h.spec.Leader == kafka.NoBroker && isCovered(img, h.id) &&
-		(lostDisk || !h.uncleanUntil.IsZero() || len(h.spec.Adding) > 0)
+		(lostDisk || !h.uncleanUntil.IsZero() || len(h.spec.Adding) > 0 ||
+			h.inEffect(func(l limits) bool { return l.unclean }))
 }

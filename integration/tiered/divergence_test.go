@@ -14,8 +14,8 @@ import (
 	"github.com/firnlog/firn/tiering/objectstore/objectstoretest"
 )
 
-// electOutdated elects the only running replica of topic t through unclean.leader.election.enable. Unlike an
-// operator's election, that needs no bucket and reuses offsets, so logs can diverge from the bucket.
+// electOutdated elects the only running replica of topic t through unclean.leader.election.enable. Without the
+// backup, that needs no bucket and reuses offsets, so logs can diverge from the bucket.
 func electOutdated(c *testbed.Cluster, broker int) {
 	c.Helper()
 	c.Configure(4, "t", "unclean.leader.election.enable=true")
@@ -27,7 +27,7 @@ func electOutdated(c *testbed.Cluster, broker int) {
 // electDiverged elects broker 1, which has other records than the bucket from offset 20, and no leader from which it
 // could learn that. before runs while broker 2 still leads, and after runs before the records are compared.
 func electDiverged(t *testing.T, before, after func(c *testbed.Cluster)) {
-	settings := []string{"firn.tier.roll.ms=2000", "firn.tier.undo.ms=3600000"}
+	settings := []string{"firn.tier.roll.ms=2000", "firn.tier.undo.ms=3600000", testbed.NoBackup}
 	testbed.BesideController(t, settings, func(c *testbed.Cluster) {
 		c.CreateOn([]int{1, 2}, "t", testbed.Tiered(map[string]string{"min.insync.replicas": "1", "local.retention.ms": "1"}))
 		elect := func(broker int) {
@@ -94,7 +94,7 @@ func TestDivergedLogDoesNotBringBackErasedKey(t *testing.T) {
 func TestDivergedLogIsRequiredForShortLeaderToReportLoss(t *testing.T) {
 	for name, own := range map[string]int{"behind": 0, "diverged": 10} {
 		t.Run(name, func(t *testing.T) {
-			testbed.BesideController(t, []string{"firn.tier.roll.ms=2000"}, func(c *testbed.Cluster) {
+			testbed.BesideController(t, []string{"firn.tier.roll.ms=2000", testbed.NoBackup}, func(c *testbed.Cluster) {
 				c.CreateOn([]int{1, 2}, "t", testbed.Tiered(map[string]string{"min.insync.replicas": "1"}))
 				elect := func(broker int) {
 					c.Begin(broker)
@@ -129,7 +129,7 @@ func TestDivergedLogIsRequiredForShortLeaderToReportLoss(t *testing.T) {
 func TestDivergedLogOfLeaderYieldsToBucket(t *testing.T) {
 	for name, restarts := range map[string]bool{"of epoch 0": false, "of a later epoch": true} {
 		t.Run(name, func(t *testing.T) {
-			testbed.BesideController(t, nil, func(c *testbed.Cluster) {
+			testbed.BesideController(t, []string{testbed.NoBackup}, func(c *testbed.Cluster) {
 				c.CreateOn([]int{1, 2}, "t", testbed.Tiered(map[string]string{
 					"unclean.leader.election.enable": "true", "local.retention.ms": "-2",
 				}))

@@ -94,7 +94,7 @@ func TestTieredReplicaKeepsDeletionsMadeWhileItWasDown(t *testing.T) {
 
 // A has uploaded more than C has. C is elected uncleanly, and goes on where the bucket ends.
 func TestTieredReplicaWithShortLogLeadsFromRemoteEnd(t *testing.T) {
-	testbed.InCluster(t, 1, 3, nil, func(c *testbed.Cluster) {
+	testbed.InCluster(t, 1, 3, []string{testbed.NoBackup}, func(c *testbed.Cluster) {
 		const a, b = 4, 5 // the others keep the metadata
 		c.Begin(1, 2, 3, a, b)
 		c.CreateOn([]int{a, b}, "t", testbed.Tiered(map[string]string{

@@ -165,6 +165,7 @@ func TestHealthNamesUndoDropWhileHiddenRecordsCannotBeUploaded(t *testing.T) {
 // can still be brought back.
 func TestRecordsOfAnUncleanLeaderAreNotHiddenAtOffsetsThatWereHidden(t *testing.T) {
 	testbed.WithHistory(t, []string{"unclean.leader.election.enable=true"}, func(c *testbed.Cluster, sent []*kgo.Record) {
+		c.DisableBackup() // so that the election reuses offsets
 		c.Configure(4, "t", "min.insync.replicas=1")
 		c.Stop(2, 3)
 		refuse := objectstoretest.Refuse()

@@ -10,3 +10,7 @@ const Lowest = 12
 // Newest is the highest feature level that this release supports. Release 0.8 does not support it. Each of its features
 // is a constant below.
 const Newest = 13
+
+// BrokerElections lets an unclean election read the outcomes of transactions from __transaction_state, whose high
+// watermarks restore points then have. A broker also holds the elections that a dedicated controller has begun.
+const BrokerElections = 13

@@ -38,6 +38,10 @@ type UUID [16]byte
 // TopicID uniquely identifies a topic (KIP-516). A topic that is recreated under the same name gets a new id.
 type TopicID = UUID
 
+// LostDirectory returns the id that Kafka reserves for the log directory of a replica whose log is lost (KIP-858). No
+// broker has that directory.
+func LostDirectory() UUID { return UUID{15: 1} }
+
 // NewUUID returns a random id. Its text never starts with a dash, which Kafka's tools would parse as an option.
 func NewUUID() UUID {
 	for {

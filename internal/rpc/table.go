@@ -56,6 +56,8 @@ const (
 	ChangeSchemas    Kind = 'w' // a write to the schema registry
 	Backup           Kind = 'b' // a broker polls for its next step in creating a restore point
 	BackupProtection Kind = 'v' // how far the newest restore point covers partitions
+	TransactionEnds  Kind = 't' // how the transactions that were open in a restore point have ended
+	WaitingElections Kind = 'z' // the unclean elections that a dedicated controller leaves to a broker
 )
 
 // Transport is a bit set of the transports over which an RPC can be sent.
@@ -136,5 +138,7 @@ func Table() []Spec {
 		{ChangeSchemas, "ChangeSchemas", ToBroker, Gob},
 		{Backup, "Backup", ToController, Gob},
 		{BackupProtection, "BackupProtection", ToController, Gob},
+		{TransactionEnds, "TransactionEnds", ToBroker, Gob},
+		{WaitingElections, "WaitingElections", ToController, Gob},
 	}
 }

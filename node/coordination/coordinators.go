@@ -20,6 +20,7 @@ import (
 	"github.com/firnlog/firn/broker/txn"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/memory"
+	"github.com/firnlog/firn/internal/rpc"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/metastore/state"
 	"github.com/firnlog/firn/node/config"
@@ -36,6 +37,7 @@ type Options struct {
 	Sources    SourceCommits
 	Links      group.Links
 	Peers      Peers
+	Brokers    rpc.Brokers
 	Memory     *memory.Budget
 	// Replicas hosts the internal topic partitions, and the partitions to which transaction markers are written.
 	Replicas *replica.Manager

@@ -3,7 +3,19 @@ package backup
 import (
 	"context"
 	"slices"
+
+	"github.com/firnlog/firn/internal/kafka"
 )
+
+// OpenTransactions are the transactions that are open at the end of a partition's backup.
+type OpenTransactions struct {
+	Partition kafka.TopicPartition
+	Epochs    map[int64]int16 // by producer id
+	// InPoint lists the producers whose transaction was already open in Point, the result of LastSampled.
+	InPoint []int64
+	Point   *Point
+	Hurry   bool // those that are still ongoing must time out within seconds
+}
 
 // LastSampled returns the restore point whose Committing applies to an entry of newest. That is an older one if the
 // entry has a Problem. It returns nil if the entry has no open transaction, or if that restore point is gone.
@@ -41,7 +53,7 @@ func (f Location) pointAt(ctx context.Context, at int64) (*Point, error) {
 }
 
 // withoutOutcomes removes from unused the restore points that LastSampled needs. They are the only record of which
-// transactions of an offline partition were committed.
+// transactions of an offline partition were committed, and of where __transaction_state has the later outcomes.
 func (c *controller) withoutOutcomes(ctx context.Context, unused []listed) ([]listed, error) {
 	c.mu.Lock()
 	var times []int64
@@ -56,7 +68,7 @@ func (c *controller) withoutOutcomes(ctx context.Context, unused []listed) ([]li
 		if err != nil {
 			return nil, err
 		}
-		if point != nil && len(point.Committing) > 0 {
+		if point != nil {
 			key := c.location.PointKey(point.ID)
 			unused = slices.DeleteFunc(unused, func(l listed) bool { return l.Key == key })
 		}

@@ -75,8 +75,10 @@ type Entry struct {
 	// Snapshot is the object that contains the group coordinator's state at offset From. It is zero if the partition has
 	// no snapshot.
 	Snapshot Object
-	Stable   int64 // for kind Records: the last stable offset, or the remote end if that is higher
-	Start    int64 // for kind Records: the log start offset that clients saw
+	// Stable is, for kind Records, the last stable offset, or the remote end if that is higher. For kind Transactions, it
+	// is the sampled high watermark, or 0 below feature.BrokerElections.
+	Stable int64
+	Start  int64 // for kind Records: the log start offset that clients saw
 	// RemovedBelow is the offset below which records were removed for good. Those from there to Start were only hidden. It
 	// is 0 in a version 1 point.
 	RemovedBelow int64

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/retry"
 )
@@ -312,6 +313,9 @@ func (r *round) point() *Point {
 		}
 		if e.Problem = r.problems[p.ID]; e.Problem == "" && p.Kind == Records {
 			e.Stable, e.Start, e.RemovedBelow = s.Stable, s.Start, min(p.RemovedBelow, s.Start)
+		}
+		if e.Problem == "" && p.Kind == Transactions && r.assignedAt.Supports(feature.BrokerElections) {
+			e.Stable = s.End
 		}
 	}
 	p := r.ledger.point()

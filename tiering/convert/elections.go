@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
@@ -19,10 +18,9 @@ import (
 	"github.com/firnlog/firn/internal/retry"
 	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/internal/vfs"
-	"github.com/firnlog/firn/internal/watchdog"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
-	"github.com/firnlog/firn/tiering/checkpoint"
+	"github.com/firnlog/firn/tiering/backup"
 	"github.com/firnlog/firn/tiering/objectstore"
 	"github.com/firnlog/firn/tiering/upload"
 )
@@ -59,7 +57,11 @@ type Cluster struct {
 	Recall   storage.Recall
 	// Decided reports, by producer id, whether open transactions were committed. It omits those of unknown outcome, and
 	// fails while one is ongoing.
-	Decided func(ctx context.Context, id kafka.TopicIDPartition, open map[int64]int16) (map[int64]bool, error)
+	Decided func(context.Context, backup.OpenTransactions) (map[int64]bool, error)
+	// LogEnds asks a broker where its logs end.
+	LogEnds func(context.Context, kafka.BrokerID) (map[kafka.TopicPartition]LogEnd, error)
+	// LeftToBroker reports whether this node leaves its conversions to a broker, which gets them with Waiting.
+	LeftToBroker func(*image.Image) bool
 	// Commit is upload.Uploader.CommitScratch.
 	Commit func(context.Context, upload.Scratch, *rand.Rand) error
 	// Elect returns the changes of an unclean election. It skips partitions without a candidate.
@@ -80,10 +82,17 @@ type Elections struct {
 
 type request struct {
 	Election
+	requested
+	repeated bool          // Take was called again since the current attempt read the metadata
+	done     chan struct{} // closed when it ends
+}
+
+// requested is the state of a partition at the time of a request.
+type requested struct {
+	since     time.Time
 	epoch     kafka.LeaderEpoch // the request ends with this leader epoch
-	remoteEnd int64             // at the time of the request
-	repeated  bool              // Take was called again since the current attempt read the metadata
-	done      chan struct{}     // closed when it ends
+	remoteEnd int64
+	reached   int64 // the remote end, or a pending ceiling
 }
 
 // Election describes an election that waits, or one that has finished.
@@ -111,8 +120,13 @@ func (e *Elections) Take(img *image.Image, id kafka.TopicIDPartition) bool {
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
+	tier := tierOf(p)
+	now := requested{since: time.Now(), epoch: p.Epoch, remoteEnd: tier.End, reached: max(tier.End, tier.Ceiling)}
 	if before := e.requests[id]; before != nil {
-		before.epoch, before.repeated = max(before.epoch, p.Epoch), true
+		if p.Epoch > before.epoch {
+			before.requested = now
+		}
+		before.repeated = true
 		return true
 	}
 	e.requests[id] = &request{
@@ -120,17 +134,21 @@ func (e *Elections) Take(img *image.Image, id kafka.TopicIDPartition) bool {
 			Partition: kafka.TopicPartition{Topic: topic.Name, Partition: id.Partition}, Since: time.Now(),
 			Text: "the conversion is running",
 		},
-		epoch: p.Epoch, remoteEnd: tierOf(p).End, done: make(chan struct{}),
+		requested: now, done: make(chan struct{}),
 	}
 	retry.Wake(e.wake)
 	return true
 }
 
-// TakeLost is Take for an automatic election, which waits for the backup only if a disk is known to be lost, or
-// if only new replicas run.
-func (e *Elections) TakeLost(img *image.Image, id kafka.TopicIDPartition) bool {
-	p, found := img.PartitionByID(id)
-	return found && (hasLostDisk(img, p) || hasOnlyNewReplicas(img, p)) && e.Take(img, id)
+// Waiting returns the leader epoch of each partition whose election is requested.
+func (e *Elections) Waiting() map[kafka.TopicIDPartition]kafka.LeaderEpoch {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	waiting := map[kafka.TopicIDPartition]kafka.LeaderEpoch{}
+	for id, r := range e.requests {
+		waiting[id] = r.epoch
+	}
+	return waiting
 }
 
 // Await waits for the requested election of a partition, if there is one. If ctx ends first, the election continues,
@@ -153,7 +171,7 @@ func (e *Elections) Await(ctx context.Context, id kafka.TopicIDPartition) error 
 		"`firn cluster health` shows the progress: %w", r.Partition, r.Text, kafka.EligibleLeadersNotAvailable)
 }
 
-// Status lists the elections that wait, and those that have finished within the last hour.
+// Status lists the elections that wait, and each partition's last election within the last hour.
 func (e *Elections) Status() (waiting, finished []Election) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -171,8 +189,15 @@ func comparePartitions(a, b kafka.TopicIDPartition) int {
 // Run carries out the requests until ctx ends.
 func (e *Elections) Run(ctx context.Context, c *Cluster) error {
 	for pause := minPause; ctx.Err() == nil; {
-		if partitions := e.begin(c); len(partitions) > 0 {
-			e.attempt(ctx, c, partitions)
+		partitions := e.begin(c)
+		if c.LeftToBroker(c.Metadata.Latest()) {
+			partitions = slices.DeleteFunc(partitions, func(l *leaderless) bool { return l.covered })
+		}
+		c.attempt(ctx, partitions)
+		for _, l := range partitions {
+			if ctx.Err() == nil {
+				e.report(c, l)
+			}
 		}
 		if waiting, _ := e.Status(); len(waiting) > 0 {
 			_ = retry.SleepUntil(ctx, pause, e.wake)
@@ -192,16 +217,19 @@ func (e *Elections) Run(ctx context.Context, c *Cluster) error {
 func (e *Elections) begin(c *Cluster) (partitions []*leaderless) {
 	e.mu.Lock()
 	img, wanted := c.Metadata.Latest(), slices.SortedFunc(maps.Keys(e.requests), comparePartitions)
+	requests := map[kafka.TopicIDPartition]requested{}
 	current := slices.DeleteFunc(slices.Clone(wanted), func(id kafka.TopicIDPartition) bool {
 		p, found := img.PartitionByID(id)
-		e.requests[id].repeated = false
+		e.requests[id].repeated, requests[id] = false, e.requests[id].requested
 		return !found || p.Epoch != e.requests[id].epoch
 	})
 	e.mu.Unlock()
 	elected := map[kafka.TopicIDPartition]bool{}
 	if len(current) > 0 {
 		for _, change := range c.Elect(img, current) {
-			partitions, elected[change.Partition] = append(partitions, newLeaderless(img, change)), true
+			l := newLeaderless(img, c.Layers(img), change)
+			l.request, l.covered = requests[l.id], e.covers(img, l.topic)
+			partitions, elected[l.id] = append(partitions, l), true
 		}
 	}
 	for _, id := range wanted {
@@ -221,106 +249,16 @@ func (e *Elections) end(id kafka.TopicIDPartition, result string) {
 		return
 	}
 	delete(e.requests, id)
-	if close(r.done); result != "" {
-		e.finished = append(e.finished, Election{Partition: r.Partition, Since: time.Now(), Text: result, Guesses: r.Guesses})
-	}
-}
-
-func (e *Elections) attempt(ctx context.Context, c *Cluster, partitions []*leaderless) {
-	img := c.Metadata.Latest()
-	converted := slices.DeleteFunc(slices.Clone(partitions), func(l *leaderless) bool {
-		// Such a topic prefers a leader, whose log may be newer than a backup from before an earlier unclean election.
-		cfg, _ := settings.ResolveReadable(l.topic.Configs, c.Layers(img).Lookup)
-		return !e.covers(img, l.topic) || cfg.UncleanLeaderElection && !l.empty && !hasLostDisk(img, l.spec)
-	})
-	err := c.convert(ctx, img, converted)
-	if err == nil {
-		err = c.raiseCeilings(ctx, img, converted)
-	}
-	for _, l := range converted {
-		l.err = cmp.Or(l.err, err)
-	}
-	c.elect(ctx, partitions)
-	for _, l := range partitions {
-		if ctx.Err() == nil {
-			e.report(c, l)
-		}
-	}
-}
-
-// hasLostDisk reports whether the broker of a replica runs without the replica's log directory.
-func hasLostDisk(img *image.Image, p *image.Partition) bool {
-	return slices.ContainsFunc(p.Replicas, func(id kafka.BrokerID) bool {
-		broker, alive := img.Alive(id)
-		return alive && !broker.Serves(p.Directory(id))
-	})
-}
-
-// hasOnlyNewReplicas reports whether every running replica is one that a reassignment is adding.
-func hasOnlyNewReplicas(img *image.Image, p *image.Partition) bool {
-	return !slices.ContainsFunc(p.Replicas, func(id kafka.BrokerID) bool {
-		broker, alive := img.Alive(id)
-		return alive && !broker.Stopping && !isNew(p, id)
-	})
-}
-
-// raiseCeilings keeps the converted partitions from reusing the offsets of their last records, which neither a restore
-// point nor the next leader has.
-func (c *Cluster) raiseCeilings(ctx context.Context, img *image.Image, partitions []*leaderless) error {
-	partitions = slices.DeleteFunc(slices.Clone(partitions), func(l *leaderless) bool {
-		return l.err != nil || l.complete
-	})
-	if len(partitions) == 0 {
-		return nil
-	}
-	ctx, cancel := watchdog.WithTimeout(ctx, readTimeout)
-	defer cancel()
-	watermarkOf, err := checkpoint.Watermarks(ctx, c.Bucket, img.ClusterID)
-	if err != nil {
-		return fmt.Errorf("read the high watermarks in the newest checkpoint: %w", err)
-	}
-	for _, l := range partitions {
-		tier := tierOf(l.spec)
-		_, l.err = c.Metadata.Propose(ctx, command.RaiseCeiling{
-			Partition: l.id, LeaderEpoch: l.spec.Epoch,
-			Ceiling: watermarkOf(l.id).Ceiling(max(tier.End, tier.Ceiling, l.backedUp), 0),
-		})
-	}
-	return nil
-}
-
-var errChanged = errors.New("the partition or its brokers have changed meanwhile")
-
-// elect elects the leaders of the partitions that need not wait. It decides again, because a better candidate may have
-// returned during the conversion.
-func (c *Cluster) elect(ctx context.Context, partitions []*leaderless) {
-	img, ready := c.Metadata.Latest(), map[kafka.TopicIDPartition]*leaderless{}
-	for _, l := range partitions {
-		if l.err == nil {
-			ready[l.id], l.err = l, errChanged
-		}
-	}
-	if len(ready) == 0 {
+	close(r.done)
+	if result == "" {
 		return
 	}
-	changes := c.Elect(img, slices.SortedFunc(maps.Keys(ready), comparePartitions))
-	changes = slices.DeleteFunc(changes, func(change command.PartitionChange) bool {
-		l := ready[change.Partition]
-		return change.LeaderEpoch != l.spec.Epoch+1 || startsEmpty(l.spec, change) && !l.empty ||
-			l.complete && !l.spec.CountsOn(change.Leader)
-	})
-	if len(changes) == 0 {
-		return
+	finished := Election{Partition: r.Partition, Since: time.Now(), Text: result, Guesses: r.Guesses}
+	if at := slices.IndexFunc(e.finished, func(one Election) bool { return one.Partition == r.Partition }); at >= 0 {
+		finished.Guesses = slices.Concat(e.finished[at].Guesses, r.Guesses)
+		e.finished = slices.Delete(e.finished, at, at+1)
 	}
-	ctx, cancel := context.WithTimeout(ctx, readTimeout)
-	defer cancel()
-	result, err := c.Metadata.Propose(ctx, command.ChangePartitions{Changes: changes})
-	changed, _ := result.(command.PartitionsChanged)
-	for i := range changes {
-		if !slices.Contains(changed.Outdated, i) {
-			ready[changes[i].Partition].err = err
-		}
-	}
+	e.finished = append(e.finished, finished)
 }
 
 // report logs the outcome of an attempt for one partition, and ends its request if it was elected.
@@ -344,8 +282,8 @@ func (e *Elections) report(c *Cluster, l *leaderless) {
 	if p, found := c.Metadata.Latest().PartitionByID(l.id); found {
 		tier = tierOf(p)
 	}
-	result := fmt.Sprintf("%s got the offsets [%d, %d) back", l.name(), r.remoteEnd, tier.End)
-	if tier.End <= r.remoteEnd {
+	result := fmt.Sprintf("%s got the offsets [%d, %d) back", l.name(), l.request.remoteEnd, tier.End)
+	if tier.End <= l.request.remoteEnd {
 		result = fmt.Sprintf("%s got no records back", l.name())
 	}
 	if l.problem != "" {
@@ -355,7 +293,8 @@ func (e *Elections) report(c *Cluster, l *leaderless) {
 	if tier.Ceiling > 0 {
 		result += fmt.Sprintf(", and its new records start at offset %d", tier.Ceiling)
 	}
-	logger.Warn("elected a leader with the records of the continuous backup; later ones are lost unless it has them",
-		"from", r.remoteEnd, "to", tier.End, "ceiling", tier.Ceiling)
+	logger.Warn("elected a leader with the records of the continuous backup; later ones are lost unless it has them, "+
+		"and idempotent producers that had written some may need a restart",
+		"from", l.request.remoteEnd, "to", tier.End, "ceiling", tier.Ceiling)
 	e.end(l.id, result)
 }

@@ -12,44 +12,78 @@ import (
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/internal/epochs"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/internal/watchdog"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/backup"
+	"github.com/firnlog/firn/tiering/checkpoint"
 	"github.com/firnlog/firn/tiering/restore"
 	"github.com/firnlog/firn/tiering/upload"
 )
 
 // leaderless is the state of a partition without a leader during one attempt to convert its backup.
 type leaderless struct {
-	id    kafka.TopicIDPartition
-	topic image.TopicInfo
-	spec  *image.Partition
-	// empty is true if the next leader starts without a log. Otherwise only stable records are converted, because a marker
-	// after them would contradict a log that is longer than the backup.
-	empty bool
+	id      kafka.TopicIDPartition
+	topic   image.TopicInfo
+	spec    *image.Partition
+	request requested
+	covered bool           // the backup still covers its topic
+	leader  kafka.BrokerID // the next one
+	empty   bool           // the next leader starts without a log
 	// complete is true if the next leader has every committed record, so that the election is clean after all.
 	complete bool
-	backedUp int64         // the end offset in the restore point
-	entry    *backup.Entry // the one that is converted
-	sampled  *backup.Point // see backup.Location.LastSampled
-	problem  string        // why some records of the restore point cannot be converted, or ""
-	guesses  []string      // the transactions that were aborted although their outcome is unknown
-	err      error         // why the partition must keep waiting
+	// prefersLeader is true if the partition waits for its backup only for a limited time. Its topic enables unclean
+	// elections, the next leader has once been in sync, and no disk is known to be lost.
+	prefersLeader bool
+	// stableOnly limits the conversion to the records below the last stable offset, which need no markers. A marker would
+	// contradict a log that is longer than the backup.
+	stableOnly bool
+
+	watermark checkpoint.Watermark // in the newest checkpoint
+	backedUp  int64                // the end offset in the restore point
+	entry     *backup.Entry        // the one that is converted
+	sampled   *backup.Point        // see backup.Location.LastSampled
+	problem   string               // why some records of the restore point cannot be converted, or ""
+	guesses   []string             // the transactions that were aborted although their outcome is unknown
+	err       error                // why the partition must keep waiting
 }
 
-func newLeaderless(img *image.Image, change command.PartitionChange) *leaderless {
-	l := &leaderless{id: change.Partition}
+func newLeaderless(img *image.Image, layers settings.BrokerLayers, change command.PartitionChange) *leaderless {
+	l := &leaderless{
+		id: change.Partition, leader: change.Leader, empty: change.Directories != nil,
+		watermark: checkpoint.Watermark{Margin: checkpoint.MaxMargin}, // unless the checkpoint can be read
+	}
 	l.spec, _ = img.PartitionByID(l.id)
 	l.topic, _ = img.TopicInfoByID(l.id.ID)
-	l.empty = startsEmpty(l.spec, change)
-	l.complete = !l.empty && l.spec.CountsOn(change.Leader) && !slices.Contains(l.spec.Restarted, change.Leader)
+	l.complete = !l.empty && l.spec.CountsOn(l.leader) && !slices.Contains(l.spec.Restarted, l.leader)
+	cfg, _ := settings.ResolveReadable(l.topic.Configs, layers.Lookup)
+	l.prefersLeader = cfg.UncleanLeaderElection && !isNew(l.spec, l.leader) && !hasLostDisk(img, l.spec)
+	l.stableOnly = l.complete
 	return l
 }
 
-// startsEmpty reports whether the leader that a change elects has lost its log directory, or has never been in sync.
-func startsEmpty(p *image.Partition, change command.PartitionChange) bool {
-	return change.Directories != nil || isNew(p, change.Leader)
+// hasLostDisk reports whether the broker of a replica runs without the replica's log directory.
+func hasLostDisk(img *image.Image, p *image.Partition) bool {
+	return slices.ContainsFunc(p.Replicas, func(id kafka.BrokerID) bool {
+		broker, alive := img.Alive(id)
+		return alive && !broker.Serves(p.Directory(id))
+	})
+}
+
+// compareWith sets stableOnly, unless the next leader lacks records of an entry above its last stable offset.
+func (l *leaderless) compareWith(ctx context.Context, e *backup.Entry, logs *logEnds) error {
+	if e == nil || l.empty || l.stableOnly {
+		return nil
+	}
+	if e.Stable >= e.End {
+		l.stableOnly = true
+		return nil
+	}
+	end, err := logs.of(ctx, l.leader, l.name())
+	isOlder := end.Epoch != kafka.NoLeaderEpoch && end.Epoch < e.EndEpoch
+	l.stableOnly = end.Offset >= e.End && !isOlder
+	return err
 }
 
 // isNew reports whether a reassignment is adding a replica that is not known to have caught up.
@@ -70,10 +104,8 @@ func tierOf(p *image.Partition) image.TierState {
 
 // convert commits the records of the newest restore point as remote segments. An error that concerns only one partition
 // is stored in it.
-func (c *Cluster) convert(ctx context.Context, img *image.Image, partitions []*leaderless) (err error) {
-	if len(partitions) == 0 {
-		return nil
-	}
+func (c *Cluster) convert(ctx context.Context, partitions []*leaderless) (err error) {
+	img := c.Metadata.Latest()
 	conversions, point, err := c.plan(ctx, img, partitions)
 	if err != nil || len(conversions) == 0 {
 		return err
@@ -120,14 +152,18 @@ func (c *Cluster) plan(ctx context.Context, img *image.Image, partitions []*lead
 	if err != nil {
 		return nil, nil, fmt.Errorf("read the newest restore point: %w", err)
 	}
-	topics := map[kafka.TopicID]*restore.Topic{}
+	if err := c.readWatermarks(ctx, img.ClusterID, partitions); err != nil {
+		return nil, nil, err
+	}
+	topics, logs := map[kafka.TopicID]*restore.Topic{}, c.newLogEnds()
 	for _, l := range partitions {
 		if choice.Point == nil {
 			l.problem = strings.Join(choice.Damaged, "; ")
 			continue
 		}
 		e, tier := choice.Point.Entry(l.id), tierOf(l.spec)
-		if !l.gainsFrom(e) {
+		l.err = l.compareWith(ctx, e, logs)
+		if l.err != nil || !l.gainsFrom(e) {
 			continue
 		}
 		if l.sampled, err = location.LastSampled(ctx, choice.Point, e); err != nil {
@@ -152,7 +188,7 @@ func (c *Cluster) plan(ctx context.Context, img *image.Image, partitions []*lead
 		topics[l.id.ID], topic.Partitions[l.id.Partition] = topic, p
 		l.entry, e.Problem = e, "" // from here on, it is the result of the conversion
 		conversions = append(conversions, restore.Conversion{
-			Topic: topic, Entry: e, RemoteEnd: tier.End, From: max(tier.End, e.From), StableOnly: !l.empty,
+			Topic: topic, Entry: e, RemoteEnd: tier.End, From: max(tier.End, e.From), StableOnly: l.stableOnly,
 		})
 	}
 	return conversions, choice.Point, nil
@@ -168,7 +204,7 @@ func (l *leaderless) gainsFrom(e *backup.Entry) bool {
 	if l.backedUp = e.End; e.Problem != "" {
 		epoch = e.EndEpoch
 	}
-	if !l.empty {
+	if l.stableOnly {
 		end = min(end, e.Stable)
 	}
 	switch {

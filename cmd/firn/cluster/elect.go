@@ -8,9 +8,11 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn/cmd/firn/cli"
 	"github.com/firnlog/firn/internal/human"
+	"github.com/firnlog/firn/internal/kafka"
 )
 
 // elections is the result of `cluster elect-leaders`: the partitions that needed an election.
@@ -23,6 +25,8 @@ type election struct {
 	Partition int32  `json:"partition"`
 	Status    string `json:"status"`
 	Error     string `json:"error,omitempty"`
+
+	offline bool // it has a leader, whose log is offline
 }
 
 func electCommand() *cobra.Command {
@@ -32,7 +36,9 @@ func electCommand() *cobra.Command {
 		Long: "Move the leadership of partitions to their preferred replica, if that is in sync. Without arguments,\n" +
 			"this applies to all partitions. The output lists those that needed an election.\n\n" +
 			"With --unclean, partitions without a leader get one that is not in sync. The records that it lacks\n" +
-			"are lost, so read the advice of `firn cluster health` first. Name the topics, or add --all.",
+			"are lost, so read the advice of `firn cluster health` first. Name the topics, or add --all.\n" +
+			"A partition first gets the records of its continuous backup. That also replaces an only replica's\n" +
+			"offline log, whose files are set aside.",
 		Example: "  firn cluster elect-leaders\n  firn cluster elect-leaders flights:0 --unclean",
 	}
 	brokers := cli.AddBrokerFlag(cmd)
@@ -64,7 +70,8 @@ func electCommand() *cobra.Command {
 		if *unclean {
 			how = kadm.ElectLiveReplica
 			fmt.Fprintf(cmd.ErrOrStderr(), "firn: warning: an unclean election of %s loses the records that only offline "+
-				"replicas have; their number is unknown, and this cannot be undone\n",
+				"replicas have; their number is unknown, and this cannot be undone\n"+
+				"firn: afterwards, restart idempotent producers that stop with a sequence error\n",
 				human.Count(len(needed.Partitions), "partition"))
 		}
 		if *dryRun {
@@ -79,6 +86,10 @@ func findElections(client *cli.Session, choice cli.PartitionChoice, unclean bool
 	if err != nil {
 		return nil, fmt.Errorf("list topics: %w", err)
 	}
+	var offline kadm.TopicsSet
+	if unclean {
+		offline = offlineLogs(client, topics, choice)
+	}
 	needed := &elections{Partitions: []election{}}
 	for _, topic := range topics.Sorted() {
 		if topic.Err != nil {
@@ -86,9 +97,10 @@ func findElections(client *cli.Session, choice cli.PartitionChoice, unclean bool
 		}
 		for _, p := range topic.Partitions.Sorted() {
 			misplaced := len(p.Replicas) > 0 && p.Leader != p.Replicas[0]
-			if choice.Has(p.Topic, p.Partition) && (p.Leader < 0 || !unclean && misplaced) {
+			isOffline := offline.Lookup(p.Topic, p.Partition)
+			if choice.Has(p.Topic, p.Partition) && (p.Leader < 0 || isOffline || !unclean && misplaced) {
 				needed.Partitions = append(needed.Partitions,
-					election{Topic: p.Topic, Partition: p.Partition, Status: "needs an election"})
+					election{Topic: p.Topic, Partition: p.Partition, Status: "needs an election", offline: isOffline})
 			}
 		}
 	}
@@ -97,6 +109,51 @@ func findElections(client *cli.Session, choice cli.PartitionChoice, unclean bool
 	}
 	return needed, nil
 }
+
+// offlineLogs returns the chosen partitions whose only replica leads with a log that it cannot use. It omits those of a
+// broker that does not respond, which soon have no leader.
+func offlineLogs(client *cli.Session, topics kadm.TopicDetails, choice cli.PartitionChoice) (offline kadm.TopicsSet) {
+	byLeader := map[int32][]kafka.TopicPartition{}
+	topics.EachPartition(func(p kadm.PartitionDetail) {
+		if choice.Has(p.Topic, p.Partition) && len(p.Replicas) == 1 && p.Leader >= 0 {
+			byLeader[p.Leader] = append(byLeader[p.Leader], kafka.TopicPartition{Topic: p.Topic, Partition: p.Partition})
+		}
+	})
+	for leader, partitions := range byLeader {
+		// kadm would keep retrying the storage error.
+		response, err := endOffsetsRequest(partitions).RequestWith(client.Ctx, client.Broker(int(leader)))
+		if err != nil {
+			continue
+		}
+		for _, topic := range response.Topics {
+			for _, p := range topic.Partitions {
+				if p.ErrorCode == kerr.KafkaStorageError.Code {
+					offline.Add(topic.Topic, p.Partition)
+				}
+			}
+		}
+	}
+	return offline
+}
+
+func endOffsetsRequest(partitions []kafka.TopicPartition) *kmsg.ListOffsetsRequest {
+	const latest = -1
+	request := kmsg.NewPtrListOffsetsRequest()
+	for topic, numbers := range kafka.ByTopic(partitions) {
+		asked := kmsg.NewListOffsetsRequestTopic()
+		asked.Topic = topic
+		for _, number := range numbers {
+			partition := kmsg.NewListOffsetsRequestTopicPartition()
+			partition.Partition, partition.Timestamp = number, latest
+			asked.Partitions = append(asked.Partitions, partition)
+		}
+		request.Topics = append(request.Topics, asked)
+	}
+	return request
+}
+
+var errStaysOffline = errors.New("its only log is offline, and an election can replace it only if the continuous " +
+	"backup covers the topic and all nodes are upgraded; `firn cluster health` says what to do")
 
 func (e *elections) run(client *cli.Session, how kadm.ElectLeadersHow) error {
 	var wanted kadm.TopicsSet
@@ -111,7 +168,11 @@ func (e *elections) run(client *cli.Session, how kadm.ElectLeadersHow) error {
 	for i := range e.Partitions {
 		p := &e.Partitions[i]
 		result, found := results[p.Topic][p.Partition]
-		switch err := errors.Join(cli.RequireInResponse(found), cli.KafkaError(result.Err, result.ErrMessage)); {
+		err := errors.Join(cli.RequireInResponse(found), cli.KafkaError(result.Err, result.ErrMessage))
+		if p.offline && errors.Is(err, kerr.ElectionNotNeeded) {
+			err = errStaysOffline
+		}
+		switch {
 		case err == nil:
 			p.Status = "elected"
 		case errors.Is(err, kerr.ElectionNotNeeded):
