@@ -67,6 +67,9 @@ func openHistory(ctx context.Context, parts *lifecycle.Parts, b *base.Base, m *m
 	if err != nil {
 		return nil, err
 	}
+	if err := recordEarlierDefaults(ctx, b, unguarded); err != nil {
+		return nil, err
+	}
 	h.defaults = &storeDefaults{base: b, proof: h.proof, unguarded: unguarded}
 	bucket, cluster, tier := h.bucket, b.Meta.Image().ClusterID, &b.Config.Tier
 	h.checkpoints = checkpoint.NewWriter(checkpoint.Options{

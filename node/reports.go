@@ -74,7 +74,7 @@ func newReports(b *base.Base, h *history, p *partitions) reports {
 		},
 		health: &overview.Health{
 			Nodes: nodes, Risks: risks, Cordoned: (*image.Image).Cordoned, BrokerListener: cfg.Quorum.BrokerListener,
-			OwnLevel: b.KnownLevel(), Attachments: attached.Describe,
+			OwnLevel: b.KnownLevel(), Attachments: attached.Describe, Layers: b.Layers,
 		},
 		watch: &survey.Watch{
 			NodeID: cfg.NodeID, Image: b.Meta.Image, MetadataError: b.Trouble, MetadataAge: b.MetadataAge,

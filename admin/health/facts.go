@@ -5,6 +5,7 @@ import (
 
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 )
@@ -31,6 +32,8 @@ type Facts struct {
 	OwnLevel int16
 	// Cordoned lists the brokers that are being drained of their replicas.
 	Cordoned []kafka.BrokerID
+	// Kept lists the defaults that the cluster keeps, although the brokers' settings would remove more records.
+	Kept []settings.Kept
 	// Attachments is the state of the attached clusters, as reported by the controller.
 	Attachments []view.Attachment
 	// Links is the state of the cluster links, as reported by the controller.

@@ -33,8 +33,8 @@ func Judge(facts *Facts, sight Sight) view.Health {
 		j.backup, j.deletions,
 		j.disabling, j.attachments, j.lastUploads, j.verification, j.certificates, j.cleaner, j.groups, j.delivery,
 		j.links, j.moves, j.placement, j.load, j.releases,
-		j.featureLevel, j.metadataDiffers, j.settingsDiffer, j.settingsIgnored, j.registry, j.tables, j.erasures,
-		j.unexplainedRisk,
+		j.featureLevel, j.metadataDiffers, j.settingsDiffer, j.settingsKept, j.settingsIgnored, j.registry, j.tables,
+		j.erasures, j.unexplainedRisk,
 	} {
 		check()
 	}

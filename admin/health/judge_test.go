@@ -10,6 +10,7 @@ import (
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 )
@@ -92,6 +93,9 @@ func TestWhatIsSaid(t *testing.T) {
 		{func(f *Facts) { f.Quorum.Nodes[1].CaughtUpMs -= 11_000 }, "warning voters_behind", "Voter 2 has not caught up"},
 		{func(f *Facts) { f.Reports[1].IgnoredSettings = []string{"logs.dir"} }, "notice settings_ignored",
 			"1 setting is ignored on node 2: logs.dir."},
+		{func(f *Facts) {
+			f.Kept = []settings.Kept{{Name: "log.retention.ms", Value: "-1", From: settings.FromRestore, Instead: "5"}}
+		}, "notice settings_kept", "log.retention.ms=-1 is kept from before the restore. The brokers' settings would give 5,"},
 		{func(f *Facts) { f.broker(4, fence) }, "notice brokers_unused", "`firn broker unregister 4`"},
 		{func(f *Facts) {
 			f.broker(3, fence)

@@ -34,6 +34,19 @@ func (j *judge) settingsDiffer() {
 	}
 }
 
+// settingsKept reports each default that the cluster keeps, although the brokers' settings would remove more records.
+// The finding is only a notice, because that is also so while a rolling restart shortens a default.
+func (j *judge) settingsKept() {
+	for _, kept := range j.Kept {
+		setting := kept.Name + "=" + sanitized(kept.Value)
+		j.find("settings_kept", view.Notice, &subject{count: 1},
+			"The default "+setting+" is kept from "+sanitized(kept.Origin())+". The brokers' settings would give "+
+				sanitized(kept.Instead)+", which removes more records.",
+			"To keep the value, give every broker "+setting+". To shorten it, run `firn broker config -c "+kept.Name+
+				"=VALUE`, or `firn broker config --delete "+kept.Name+"` to use the brokers' settings.")
+	}
+}
+
 // settingsIgnored reports configured settings that the nodes ignore. It is only a notice, because a configuration file
 // that is shared with Kafka may need them.
 func (j *judge) settingsIgnored() {

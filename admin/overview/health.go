@@ -15,6 +15,7 @@ import (
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/rpc"
+	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/image"
 )
 
@@ -22,6 +23,8 @@ import (
 type Health struct {
 	Nodes    *survey.Nodes
 	Cordoned func(*image.Image) []kafka.BrokerID
+	// Layers returns the broker settings. It may be nil.
+	Layers func(*image.Image) settings.BrokerLayers
 	// Risks determines which records a restore from the bucket would lose. It may be nil.
 	Risks *survey.Risks
 	// Erasures returns the running erasures. It may be nil.
@@ -83,6 +86,9 @@ func (h *Health) gather(ctx context.Context) *health.Facts {
 	asking.Wait()
 	facts.Now, facts.Image = time.Now(), meta.Image()
 	facts.Cordoned, facts.OwnLevel = h.Cordoned(facts.Image), h.OwnLevel
+	if h.Layers != nil {
+		facts.Kept = h.Layers(facts.Image).Kept
+	}
 	for _, answer := range answers {
 		result := survey.HealthRPC.Decode(answer)
 		_, alive := facts.Image.Alive(answer.Broker)

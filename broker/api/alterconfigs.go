@@ -9,13 +9,14 @@ import (
 	"github.com/firnlog/firn/broker/wire"
 	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 )
 
 // alterConfigs serves AlterConfigs v0–v2, which old clients still use. The request replaces the resource's overrides,
 // so it runs as an incremental change that deletes the unlisted settings, except those for which staysIfOmitted is
-// true.
+// true. See also checkOmissions.
 func (h *Handlers) alterConfigs(req *wire.Request, request *kmsg.AlterConfigsRequest) wire.Reply {
 	c, who := h.caller(req), whoOf(req.Conn)
 	local := aboutBroker(req)
@@ -35,7 +36,7 @@ func (h *Handlers) alterConfigs(req *wire.Request, request *kmsg.AlterConfigsReq
 				err = missingValue(asked)
 			}
 			if err == nil {
-				err = h.alter(ctx, c, who, incremental, i, stale)
+				err = h.alter(ctx, c, who, incremental, i, true, stale)
 			}
 			result := kmsg.NewAlterConfigsResponseResource()
 			result.ResourceType, result.ResourceName = asked.ResourceType, asked.ResourceName
@@ -72,8 +73,9 @@ func (h *Handlers) incremental(request *kmsg.AlterConfigsRequest) *kmsg.Incremen
 				Name: setting.Name, Op: kmsg.IncrementalAlterConfigOpSet, Value: setting.Value,
 			})
 		}
-		for name := range overridesOf(img, command.ResourceType(asked.ResourceType), asked.ResourceName) {
-			if !named[name] && !staysIfOmitted(name) {
+		overrides := overridesOf(img, command.ResourceType(asked.ResourceType), asked.ResourceName)
+		for name := range overrides {
+			if !named[name] && !staysIfOmitted(name, settings.IsTiered(overrides)) {
 				resource.Configs = append(resource.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{
 					Name: name, Op: kmsg.IncrementalAlterConfigOpDelete,
 				})

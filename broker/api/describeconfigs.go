@@ -9,6 +9,7 @@ import (
 
 	"github.com/firnlog/firn/broker/wire"
 	"github.com/firnlog/firn/internal/access"
+	"github.com/firnlog/firn/internal/brokerinfo"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/command"
@@ -38,6 +39,11 @@ func (h *Handlers) describeConfigs(req *wire.Request, request *kmsg.DescribeConf
 		if err == nil {
 			entries, err = h.entries(img, command.ResourceType(asked.ResourceType), asked.ResourceName)
 		}
+		ofCluster := asked.ResourceType == kmsg.ConfigResourceTypeBroker && asked.ResourceName == ""
+		wantsKept := brokerinfo.Asked(&asked.UnknownTags) // clients that split a request by broker drop its own tags
+		if err == nil && ofCluster && wantsKept {
+			entries = append(entries, settings.DescribeKept(h.options.Layers(img))...)
+		}
 		result.ErrorCode, result.ErrorMessage = fail(err)
 		if err == nil {
 			result.ErrorMessage = new(string) // empty on success, as in Kafka
@@ -49,7 +55,11 @@ func (h *Handlers) describeConfigs(req *wire.Request, request *kmsg.DescribeConf
 			if len(asked.ConfigNames) > 0 && !slices.Contains(asked.ConfigNames, entries[j].Name) {
 				continue
 			}
-			result.Configs = append(result.Configs, describedConfig(&entries[j], request))
+			config := describedConfig(&entries[j], request)
+			if wantsKept && entries[j].KeptFrom != "" {
+				brokerinfo.AddKeptFrom(&config, entries[j].KeptFrom)
+			}
+			result.Configs = append(result.Configs, config)
 		}
 		named.described(result.Configs)
 		resp.Resources = append(resp.Resources, result)

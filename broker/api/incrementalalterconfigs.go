@@ -37,7 +37,7 @@ func (h *Handlers) incrementalAlterConfigs(req *wire.Request, request *kmsg.Incr
 			asked := &request.Resources[i]
 			err := c.need(access.AlterConfigs, configResource(asked.ResourceType, asked.ResourceName))
 			if err == nil {
-				err = h.alter(ctx, c, who, request, i, stale)
+				err = h.alter(ctx, c, who, request, i, false, stale)
 			}
 			result := kmsg.NewIncrementalAlterConfigsResponseResource()
 			result.ResourceType, result.ResourceName = asked.ResourceType, asked.ResourceName
@@ -68,10 +68,11 @@ func (h *Handlers) refreshSettings(ctx context.Context) error {
 	return nil
 }
 
-// alter applies the changes to request.Resources[i]. stale is the error, if any, from refreshing the metadata. If it is
-// not nil, alter still changes log levels and reloads key stores, but commits no settings.
+// alter applies the changes to request.Resources[i]. replaces is true if the deletions are the omissions of an
+// AlterConfigs request. stale is the error, if any, from refreshing the metadata. If it is not nil, alter still changes
+// log levels and reloads key stores, but commits no settings.
 func (h *Handlers) alter(ctx context.Context, c caller, who audit.Who, request *kmsg.IncrementalAlterConfigsRequest,
-	i int, stale error,
+	i int, replaces bool, stale error,
 ) error {
 	asked := &request.Resources[i]
 	for j := range request.Resources {
@@ -95,8 +96,12 @@ func (h *Handlers) alter(ctx context.Context, c caller, who audit.Who, request *
 	default:
 		err = unsupportedResource(change.Resource)
 	}
+	stated := statedDefaults(h.options.Metadata.Image(), change, replaces)
 	if err == nil {
-		err = h.checkProtection(ctx, c, change)
+		err = h.checkProtection(ctx, c, change, stated)
+	}
+	if err == nil && replaces {
+		err = h.checkOmissions(ctx, change)
 	}
 	if err == nil && change.Resource == command.ResourceBroker && !request.ValidateOnly {
 		err = h.reloadStores(asked)
@@ -107,6 +112,9 @@ func (h *Handlers) alter(ctx context.Context, c caller, who audit.Who, request *
 	attrs := append([]any{"resource", asked.ResourceType.String() + ":" + asked.ResourceName},
 		h.changedSettings(change)...)
 	_, err = h.options.Metadata.Propose(ctx, change)
+	if err == nil {
+		err = h.releaseKept(ctx, stated)
+	}
 	err = commitError(err)
 	h.auditChange(who, err, "settings changed", attrs...)
 	return err

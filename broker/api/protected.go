@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/firnlog/firn/broker/auth/acl"
 	"github.com/firnlog/firn/internal/access"
@@ -12,16 +13,9 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// staysIfOmitted reports whether AlterConfigs keeps the named setting if a request omits it. Otherwise a tool unaware
-// of these settings would remove a legal hold, an undo period, a drill's pause or the cluster's state.
-func staysIfOmitted(name string) bool {
-	return name == settings.Hold || name == settings.UndoMs || name == settings.DefaultUndoMs ||
-		name == settings.ExportPaused || settings.IsClusterState(name)
-}
-
 // checkProtection validates a change of the settings that protect records, such as legal holds and undo periods.
-// Weakening them requires Alter permission on the cluster.
-func (h *Handlers) checkProtection(ctx context.Context, c caller, change command.AlterConfigs) error {
+// Weakening them requires Alter permission on the cluster. stated is the result of statedDefaults.
+func (h *Handlers) checkProtection(ctx context.Context, c caller, change command.AlterConfigs, stated []string) error {
 	img := h.options.Metadata.Image()
 	var weakens string
 	switch change.Resource {
@@ -43,7 +37,7 @@ func (h *Handlers) checkProtection(ctx context.Context, c caller, change command
 		}
 		weakens = h.weakensTopic(img, topic, after)
 	case command.ResourceBroker:
-		weakens = h.weakensBroker(img, change)
+		weakens = h.weakensBroker(img, change, stated)
 	}
 	if weakens == "" {
 		return nil
@@ -69,10 +63,14 @@ func (h *Handlers) weakensTopic(img *image.Image, topic *image.Topic, after map[
 	return ""
 }
 
-func (h *Handlers) weakensBroker(img *image.Image, change command.AlterConfigs) string {
+func (h *Handlers) weakensBroker(img *image.Image, change command.AlterConfigs, stated []string) string {
 	before := h.options.Layers(img)
 	before.Agreed = nil // it would hide the change
 	after := before
+	kept, recorded := settings.KeptIn(before.Defaults, settings.UndoMs)
+	if recorded && slices.Contains(stated, settings.UndoMs) { // the change ends it
+		before.Agreed = map[string]string{kept.Name: kept.Value}
+	}
 	if change.Name == "" {
 		before.Dynamic = nil // ignore this broker's override: the default also affects other brokers
 		after.Dynamic, after.DynamicDefault = nil, withOps(before.DynamicDefault, change.Ops)

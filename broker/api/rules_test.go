@@ -67,7 +67,7 @@ func TestHandlersKeepTheirResultsInEveryTopicState(t *testing.T) {
 		}
 		operations["alter "+change] = func(img *image.Image) error {
 			metadata.image = img
-			if err := h.checkProtection(ctx, client, cmd); err != nil {
+			if err := h.checkProtection(ctx, client, cmd, nil); err != nil {
 				return err
 			}
 			topic, _ := img.Topic("t")

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	node "github.com/firnlog/firn"
 	"github.com/firnlog/firn/cmd/firn/cli"
 	"github.com/firnlog/firn/internal/kafka"
 )
@@ -35,6 +36,24 @@ func (s shell) expectWarning(t *testing.T, line string, words ...string) {
 	if !fits {
 		t.Errorf("firn %s: status %d, want %q in %q", line, got.status, words, got.err)
 	}
+}
+
+func TestBrokerConfigSaysWhereAKeptRetentionComesFrom(t *testing.T) {
+	t.Parallel()
+	sources := node.Sources{DataDir: t.TempDir(), Set: []string{
+		"listeners=PLAINTEXT://127.0.0.1:0", "firn.http.listener=127.0.0.1:0", "log.retention.ms=-1",
+	}}
+	t.Run("with the line", func(t *testing.T) { runNode(t, sources) })
+	sources.Set = sources.Set[:2]
+	running := runNode(t, sources)
+	s := shell{broker: running.Addr(), http: running.HTTPAddr()}
+	s.ok(t, "", "topic create t")
+	s.ok(t, "a\n", fmt.Sprint("produce t --timestamp ", time.Now().Add(-240*time.Hour).UnixMilli()))
+	const origin = "kept from an earlier value of broker 1"
+	s.expectWords(t, "broker config", 0, "log.retention.ms", origin)
+	s.expectWords(t, "broker config 1", 0, origin)
+	s.expectWarning(t, "broker config --delete log.retention.ms", "topic t: retention will remove", "1 of 1")
+	s.expectWords(t, "broker config", 0, "nothing is set")
 }
 
 func TestRemovalByRetentionIsAnnounced(t *testing.T) {

@@ -186,7 +186,7 @@ func oldRecords(t *testing.T, settings []string, body func(s *testbed.Scenario, 
 	})
 }
 
-// Restore and retention in the lost nodes' files: it is kept, or the report names the topics at risk.
+// Restore and retention in the lost nodes' files: if the checkpoint lacks it, the restore keeps everything.
 func TestRestoreFromOlderCheckpointReportsRetentionAndRemovesNothing(t *testing.T) {
 	oldRecords(t, nil, func(s *testbed.Scenario, _ kafka.UUID, end int64) {
 		testbed.AgeCheckpoints(t, s.Disks.Bucket, 8)
@@ -194,13 +194,12 @@ func TestRestoreFromOlderCheckpointReportsRetentionAndRemovesNothing(t *testing.
 			When: objectstoretest.On(objectstore.OpPut), Then: objectstoretest.Delay(50 * time.Millisecond),
 		})
 		report := testbed.Try(s.TryRestore(firn.RestoreOptions{}, slow)).OrFail(t)
-		if len(report.Limits) != 1 || !slices.Equal(report.Limits[0].Expiring, []string{"events"}) {
+		if len(report.Limits) != 1 || report.Limits[0].Known || report.Limits[0].Safe != "-1" {
 			t.Fatalf("%+v", report.Limits)
 		}
 		if p := endOf(t, report, "events"); report.OffsetsReused != "" || p.NextOffset != end+checkpoint.MaxMargin || p.ReportedAt != "" {
 			t.Errorf("%q, %+v", report.OffsetsReused, p)
 		}
-		s.Settings = append(slices.Clone(testbed.SmallInternalTopics), report.Limits[0].Name+"="+report.Limits[0].Safe)
 		s.Start()
 		s.Sleep(time.Minute)
 		testbed.ExpectEqual(t, "records", int64(len(s.Read("events", 0, 0))), end)

@@ -164,7 +164,7 @@ func safest(values []string, safer func(a, b string) bool) string {
 }
 
 // Apply returns own, a node's configuration layers, with the Agreed layer filled in: where the cluster needs one value
-// but the nodes' values differ, the safest is used, or that of KeepingMost. Until all nodes have published their
+// but the nodes' values differ, the safest is used, or that of Removal. Until all nodes have published their
 // settings, no value becomes less safe than the node's own.
 //
 // broker is false on a dedicated controller. Such a node validates and describes topics that only brokers serve, so for
@@ -192,10 +192,11 @@ func (c Cluster) Apply(own BrokerLayers, broker bool) BrokerLayers {
 			return own.Static(name)
 		}
 	}
-	local := own
-	local.Static = layers.Static
-	c.agreeOnRemoval(layers.Agreed, local.Lookup, incomplete)
-	return layers
+	removal := c.Removal()
+	if broker { // its published settings may still be those of its previous start
+		removal.Brokers = append(removal.Brokers, RemovingBroker{Settings: own.Lookup})
+	}
+	return removal.Apply(layers)
 }
 
 // Disagreement is a cluster-wide setting that has different values on different nodes.

@@ -33,6 +33,8 @@ type Entry struct {
 	Value    *string
 	Source   Source
 	Synonyms []Synonym
+	// KeptFrom is the Origin of the value if that is a kept default, and otherwise "".
+	KeptFrom string
 }
 
 // BrokerLayers holds the sources of a broker's settings, in order of precedence.
@@ -40,6 +42,8 @@ type BrokerLayers struct {
 	// Agreed holds the value that the whole cluster uses, for each setting whose value on this node would otherwise
 	// differ. See Cluster.Apply.
 	Agreed map[string]string
+	// Kept lists the defaults that are in effect only because the cluster has recorded them. See Removal.Apply.
+	Kept []Kept
 	// Dynamic holds the dynamic settings of this broker.
 	Dynamic map[string]string
 	// DynamicDefault holds the dynamic cluster-wide defaults.
@@ -115,6 +119,9 @@ func DescribeTopic(overrides map[string]string, layers BrokerLayers) []Entry {
 		}
 		if len(setting.Synonyms) > 0 {
 			entry.Synonyms = append(entry.Synonyms, layers.synonyms(setting.Synonyms[0], setting.Synonyms)...)
+			if !overridden {
+				entry.KeptFrom = layers.KeptOrigin(setting.Synonyms[0])
+			}
 		}
 		if len(entry.Synonyms) > 0 {
 			entry.Source = entry.Synonyms[0].Source
@@ -142,6 +149,9 @@ func DescribeBroker(layers BrokerLayers) []Entry {
 		if _, hasDefault := layers.builtIn(setting.Name); explicit || hasDefault {
 			entry.Value = setting.shown(value)
 		}
+		if _, own := layers.Dynamic[setting.Name]; !own {
+			entry.KeptFrom = layers.KeptOrigin(setting.Name)
+		}
 		if len(entry.Synonyms) > 0 {
 			entry.Source = entry.Synonyms[0].Source
 		}
@@ -166,6 +176,17 @@ func DescribeBrokerDefaults(dynamicDefault map[string]string) []Entry {
 		entries = append(entries, Entry{
 			Setting: setting, Value: value, Source: DynamicDefaultBroker,
 			Synonyms: []Synonym{{name, value, DynamicDefaultBroker}},
+		})
+	}
+	return entries
+}
+
+// DescribeKept returns the entries of the kept defaults. They are not dynamic, or a declarative tool would delete them.
+func DescribeKept(layers BrokerLayers) (entries []Entry) {
+	for _, kept := range layers.Kept {
+		setting, _ := LookupBroker(kept.Name)
+		entries = append(entries, Entry{
+			Setting: setting, Value: setting.shown(kept.Value), Source: StaticBroker, KeptFrom: kept.Origin(),
 		})
 	}
 	return entries

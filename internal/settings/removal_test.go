@@ -21,7 +21,10 @@ func TestBrokersAgreeOnTheDefaultsThatRemoveRecords(t *testing.T) {
 		setting, want    string
 	}{
 		{"a longer value beats the default", "", "log.retention.hours=-1", "retention.ms", "-1"},
-		{"so does a shorter one", "", "log.retention.minutes=1", "retention.ms", "60000"},
+		{"a shorter one does not", "", "log.retention.minutes=1", "retention.ms", "604800000"},
+		{"not even on the broker that has it", "log.retention.bytes=5", "", "retention.bytes", "-1"},
+		{"a shorter one on all does", "log.retention.ms=5", "log.retention.minutes=1", "retention.ms", "60000"},
+		{"an early compaction", "log.cleaner.max.compaction.lag.ms=5", "", "max.compaction.lag.ms", "9223372036854775807"},
 		{"the longer value wins", "log.retention.ms=5", "log.retention.hours=1", "retention.ms", "3600000"},
 		{"no limit wins", "log.retention.bytes=5", "log.retention.bytes=-1", "retention.bytes", "-1"},
 		{"tombstones", "", "log.cleaner.delete.retention.ms=999999999", "delete.retention.ms", "999999999"},

@@ -4,7 +4,6 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -37,8 +36,9 @@ func (b *Base) PublishSettings(ctx context.Context, parts *lifecycle.Parts) {
 	}
 	changed := b.republish
 	m.Meta.Watch(func(_ *image.Image, delta image.Delta) {
+		ofBroker := func(resource image.ConfigResource) bool { return !resource.Topic }
 		if delta.Reset || delta.ControllerChanged || delta.VotersChanged || len(delta.BrokersChanged) > 0 ||
-			slices.Contains(delta.ConfigsChanged, image.ConfigResource{Name: strconv.Itoa(int(m.Config.NodeID))}) {
+			slices.ContainsFunc(delta.ConfigsChanged, ofBroker) {
 			retry.Wake(changed)
 		}
 	})
@@ -92,7 +92,8 @@ func (b *Base) withState(own map[string]string) map[string]string {
 }
 
 // publish stores this node's settings and, if missing, the SCRAM salt secret in the metadata. On the controller, it
-// also deletes the settings of nodes that have left. It reports whether it succeeded.
+// also records the defaults that remove records, and deletes the settings of nodes that have left. It reports
+// whether it succeeded.
 func (m *Metadata) publish(ctx context.Context, own map[string]string) bool {
 	img, id := m.Meta.Image(), m.Config.NodeID
 	wanted := map[kafka.BrokerID]map[string]string{}
@@ -103,6 +104,16 @@ func (m *Metadata) publish(ctx context.Context, own map[string]string) bool {
 	}
 	if img.PublishesSettings(id) || len(img.Voters) == 0 && own[image.CordonedDirectoriesKey] != "" {
 		wanted[id] = own
+	}
+	// A node also records before it replaces its settings, because the controller may not have, or may run 0.8.
+	published := img.BrokerConfig(image.StaticConfigName(id))
+	if img.Controller == id || m.Standalone(img) || published != nil && !maps.Equal(published, own) {
+		if err := m.RecordDefaults(ctx, img, m.Config.Settings.Lookup); err != nil {
+			if ctx.Err() == nil {
+				m.Logger.Warn("failed to store the defaults of retention in the metadata", "err", err)
+			}
+			return false
+		}
 	}
 	for _, node := range slices.Sorted(maps.Keys(wanted)) {
 		name := image.StaticConfigName(node)

@@ -19,7 +19,8 @@ type imageLayers struct {
 // Layers returns the sources of the broker's settings as of img. For cluster-wide settings, the values agreed among the
 // nodes take precedence. Otherwise, dynamic settings override static ones.
 func (m *Metadata) Layers(img *image.Image) settings.BrokerLayers {
-	if len(img.Voters) == 0 && (img.Alone() || m.Config.Alone()) {
+	standalone := m.Standalone(img)
+	if standalone && !settings.KeepsAny(img.BrokerConfig(image.DefaultsName)) {
 		return m.ownLayers(img)
 	}
 	last := m.layers.Load()
@@ -27,9 +28,12 @@ func (m *Metadata) Layers(img *image.Image) settings.BrokerLayers {
 		return last.layers
 	}
 	next := &imageLayers{image: img}
-	if last != nil && last.image.SameSettings(img) {
+	switch {
+	case last != nil && last.image.SameSettings(img) && m.Standalone(last.image) == standalone:
 		next.layers = last.layers
-	} else {
+	case standalone:
+		next.layers = m.removal(img, m.Config.Settings.Lookup).Apply(m.ownLayers(img))
+	default:
 		cluster := img.Settings()
 		next.layers = cluster.Apply(m.ownLayers(img), m.isBroker())
 		if len(cluster.Nodes) > 1 || !m.Config.Alone() {

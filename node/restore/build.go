@@ -141,7 +141,7 @@ func (r *restoration) fitPlan(b *base.Base) {
 	if names := keepPaused(r.plan); len(names) > 0 {
 		r.files.Logger.Warn("restoring topics with unlimited retention: "+keptPausedText, "topics", names)
 	}
-	r.limits = r.plan.ProtectHistory(target, r.files.Now().UnixMilli())
+	r.limits = r.plan.ProtectHistory(target)
 }
 
 // checkTarget sets r.cluster to the cluster in the target directories, and returns an error if that cluster cannot

@@ -49,7 +49,6 @@ func kinds() []kind {
 			unused: "they describe the checkpoint itself",
 		},
 		{name: "lost shards", fields: fields{"LostShards", "LostWatermarks"}, unused: "a recovery takes whole checkpoints"},
-		{name: "static settings", fields: fields{"Root.StaticConfigs"}, unused: "the survivors keep their files"},
 		{name: "addresses", fields: fields{"Root.Addresses"}, unused: "brokers register again"},
 		// The feature level is applied first, because it decides what the remaining kinds of metadata can store.
 		{
@@ -61,6 +60,7 @@ func kinds() []kind {
 			name: "broker settings", fields: fields{"Root.BrokerConfigs", "Root.SingleBrokerConfigs"},
 			shared: takeBrokerSettings, step: settingsStep,
 		},
+		{name: "retention", fields: fields{"Root.StaticConfigs"}, recover: (*recovery).keepDefaults, always: true},
 		{name: "group settings", fields: fields{"Groups.Configs"}, shared: takeGroupSettings, step: settingsStep},
 		{name: "ACLs", fields: fields{"Access.ACLs"}, shared: takeACLs, step: settingsStep},
 		{name: "users", fields: fields{"Access.Credentials"}, shared: takeUsers, step: settingsStep},

@@ -120,12 +120,11 @@ type RestoreLimit struct {
 	// deleted.
 	Safe  string `json:"safe_value"`
 	Known bool   `json:"known"`
-	// Kept is true if the restore applies the value Safe: to the topics in KeptOn or, if that is empty, as a dynamic
-	// cluster-wide default.
+	// Kept is always true: the restore applies the value Safe to the topics in KeptOn or, if that is empty, as the
+	// cluster's default.
 	Kept   bool     `json:"kept"`
 	KeptOn []string `json:"kept_on_topics"`
-	// Expiring lists the topics whose restored records retention will delete, unless the setting is changed to Safe
-	// before the first start.
+	// Expiring is always empty.
 	Expiring []string `json:"expiring_topics"`
 }
 
@@ -196,8 +195,10 @@ func (r *restoration) report() *RestoreReport {
 	report.NotCommitted, report.OffsetsReused = r.notCommitted, r.reuse
 	report.AddedToNode, report.OtherNodes = r.addsTopics(), !r.addsTopics() && !r.files.Config.Alone()
 	for _, limit := range r.limits {
-		limit.KeptOn, limit.Expiring = append([]string{}, limit.KeptOn...), append([]string{}, limit.Expiring...)
-		report.Limits = append(report.Limits, RestoreLimit(limit))
+		report.Limits = append(report.Limits, RestoreLimit{
+			Name: limit.Name, TopicSetting: limit.TopicSetting, Value: limit.Value, Safe: limit.Safe, Known: limit.Known,
+			Kept: true, KeptOn: append([]string{}, limit.KeptOn...), Expiring: []string{},
+		})
 	}
 	if !r.options.DryRun {
 		report.Cluster = r.cluster.Hex()

@@ -78,6 +78,18 @@ func inheritedDefaults(root checkpoint.Root) map[string]string {
 	return defaults
 }
 
+// keepDefaults pins the defaults that remove records, because the brokers that kept most may be among the lost ones.
+// The survivors keep their files.
+func (c *recovery) keepDefaults() error {
+	values := c.survived.Settings().Removal().Values()
+	if c.found.Newer {
+		maps.Copy(values, c.found.Checkpoint.RemovalDefaults())
+	}
+	before := c.image().BrokerConfig(image.DefaultsName)
+	after := settings.Pin(before, values, settings.FromRecovery)
+	return c.apply(alterations(command.ResourceBroker, image.DefaultsName, before, after)...)
+}
+
 func takeGroupSettings(t *target) error {
 	wanted, outdated := map[string]map[string]string{}, t.outdated()
 	for _, group := range t.from.Groups {

@@ -25,7 +25,7 @@ func TestTheStaticValueThatKeepsMostWins(t *testing.T) {
 	defaults := map[string]string{
 		"log.retention.ms": "604800000", "log.retention.bytes": "-1", "log.cleanup.policy": "delete",
 		"log.cleaner.delete.retention.ms": "86400000", "log.cleaner.min.compaction.lag.ms": "0",
-		"firn.tier.undo.ms": "259200000",
+		"firn.tier.undo.ms": "259200000", "log.cleaner.max.compaction.lag.ms": "9223372036854775807",
 	}
 	for _, test := range []struct{ name, a, b, canonical, want string }{
 		{"log.retention.hours", "1", "2", "log.retention.ms", "7200000"},
@@ -43,8 +43,8 @@ func TestTheStaticValueThatKeepsMostWins(t *testing.T) {
 			test.canonical = test.name
 		}
 		want[test.canonical] = test.want
-		for _, brokers := range [][]settings.BrokerLookup{{a, b}, {b, a}} {
-			if got := settings.KeepingMost(brokers); !maps.Equal(got, want) {
+		for _, brokers := range [][]settings.RemovingBroker{{{Settings: a}, {Settings: b}}, {{Settings: b}, {Settings: a}}} {
+			if got := (settings.Removal{Brokers: brokers}).Values(); !maps.Equal(got, want) {
 				t.Errorf("%+v: %v", test, got)
 			}
 		}

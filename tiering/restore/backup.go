@@ -169,10 +169,7 @@ func withConfigs(groups, others []checkpoint.Group) []checkpoint.Group {
 func (p *Plan) Layers() settings.BrokerLayers {
 	return settings.BrokerLayers{
 		DynamicDefault: p.Checkpoint.BrokerConfigs, Defaults: p.Checkpoint.SingleBrokerConfigs[image.DefaultsName],
-		Static: func(name string) (string, bool) {
-			value, found := p.Checkpoint.StaticConfigs[name]
-			return value, found
-		},
+		Static: p.Checkpoint.Static,
 	}
 }
 

@@ -197,3 +197,11 @@ func (p *planner) rewindTo(olderGroups []checkpoint.Group) {
 		}
 	}
 }
+
+// earlierKnown returns the earlier of two times, ignoring a negative (unknown) one.
+func earlierKnown(a, b int64) int64 {
+	if a < 0 || b < 0 {
+		return max(a, b)
+	}
+	return min(a, b)
+}

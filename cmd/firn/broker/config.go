@@ -13,6 +13,7 @@ import (
 
 	"github.com/firnlog/firn/cmd/firn/cli"
 	"github.com/firnlog/firn/cmd/firn/topic"
+	"github.com/firnlog/firn/internal/brokerinfo"
 	"github.com/firnlog/firn/internal/settings"
 )
 
@@ -27,6 +28,8 @@ type brokerSetting struct {
 	Value  *string `json:"value"`
 	Source string  `json:"source"`
 	Status string  `json:"status,omitempty"` // the outcome of a change, such as "set" or "deleted"; empty in a listing
+	// Where the value comes from, if the cluster keeps it although the brokers' settings would remove more records.
+	KeptFrom string `json:"kept_from,omitempty"`
 }
 
 func configCommand() *cobra.Command {
@@ -36,6 +39,8 @@ func configCommand() *cobra.Command {
 		Long: "Show or change the dynamic settings of all brokers or, with an ID, the settings of one broker.\n" +
 			"Changes apply without a restart, and survive one. A broker's own dynamic value takes precedence\n" +
 			"over the cluster's, and both over its configuration file.\n\n" +
+			"A default that removes records is kept if its line disappears from the files, and after a restore.\n" +
+			"The list says where such a value comes from. Setting or deleting it for all brokers ends that.\n\n" +
 			"If a change shortens the retention of topics, the command says on stderr how many records they lose.\n" +
 			"Use --dry-run to see that first.\n\n" + cli.UnitsHelp,
 		Example: "  firn broker config -c log.retention.ms=30d\n" +
@@ -74,6 +79,9 @@ func configCommand() *cobra.Command {
 		}
 		warnings := change.Warnings(client, server, nil)
 		warnings[""] = append(warnings[""], withoutEffect(values)...)
+		if id >= 0 {
+			warnings[""] = append(warnings[""], needsAllBrokers(client, values)...)
+		}
 		err = client.AlterConfigs(kmsg.ConfigResourceTypeBroker, name, values, *dryRun)
 		// Warn unless the change was definitely rejected: after a timeout it may still take effect.
 		if !errors.Is(err, kerr.InvalidConfig) && cli.ExitStatus(err) != cli.ExitDenied {
@@ -92,6 +100,23 @@ func withoutEffect(values map[string]*string) (warnings []string) {
 		if setting, known := settings.LookupBroker(name); known && values[name] != nil && setting.Effect != settings.Acts {
 			warnings = append(warnings, name+" has no effect in firn")
 		}
+	}
+	return warnings
+}
+
+// needsAllBrokers returns a warning for each default that removes records in the values for one of several brokers.
+func needsAllBrokers(client *cli.Session, values map[string]*string) (warnings []string) {
+	for _, name := range settings.Removing() {
+		if setting := settings.DefaultOf(name); values[setting] != nil {
+			warnings = append(warnings, setting+" gets shorter only once every broker has a shorter value: "+
+				"leave out the ID to set it for all")
+		}
+	}
+	if len(warnings) == 0 {
+		return nil
+	}
+	if running, err := client.Admin.ListBrokers(client.Ctx); err == nil && len(running) == 1 {
+		return nil
 	}
 	return warnings
 }
@@ -126,7 +151,9 @@ func describeSettings(client *cli.Session, broker string, all bool) (*brokerSett
 	found := &brokerSettings{Settings: []brokerSetting{}}
 	for i := range configs {
 		if c := &configs[i]; all || c.Source != kmsg.ConfigSourceDefaultConfig {
-			found.Settings = append(found.Settings, brokerSetting{Name: c.Name, Value: c.Value, Source: c.Source.String()})
+			found.Settings = append(found.Settings, brokerSetting{
+				Name: c.Name, Value: c.Value, Source: c.Source.String(), KeptFrom: brokerinfo.KeptFrom(c),
+			})
 		}
 	}
 	slices.SortFunc(found.Settings, func(a, b brokerSetting) int { return strings.Compare(a.Name, b.Name) })
@@ -168,7 +195,11 @@ func (b *brokerSettings) WriteText(w io.Writer) error {
 		if setting.Value != nil {
 			value = *setting.Value
 		}
-		rows = append(rows, []string{setting.Name, value, topic.SourceName(setting.Source), setting.Status}[:len(header)])
+		source := topic.SourceName(setting.Source)
+		if setting.KeptFrom != "" {
+			source = "kept from " + cli.Printable(setting.KeptFrom)
+		}
+		rows = append(rows, []string{setting.Name, value, source, setting.Status}[:len(header)])
 	}
 	return cli.Table(w, header, rows)
 }

@@ -2,6 +2,8 @@ package cli
 
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/firnlog/firn/internal/brokerinfo"
 )
 
 // DescribeConfigs returns the settings of one resource.
@@ -11,6 +13,7 @@ func (s *Session) DescribeConfigs(kind kmsg.ConfigResourceType, name string) (
 	request := kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{
 		{ResourceType: kind, ResourceName: name},
 	}}
+	brokerinfo.Ask(&request.Resources[0].UnknownTags)
 	response, err := request.RequestWith(s.Ctx, s)
 	if err != nil {
 		return nil, err

@@ -95,15 +95,14 @@ func TestARestoreReportSaysWhatToDo(t *testing.T) {
 		"wide   599        10–609        599    1000609":    {Topics: []firn.RestoredTopic{wide}},
 		"add --rewind-groups complete.":                     {Topics: []firn.RestoredTopic{wide}, Offsets: 1, DryRun: true, LostOffsets: 599},
 		"There is no time up to which every partition":      {State: "whole"},
-		"a-0: 90 more":                                          {Topics: []firn.RestoredTopic{{Name: "a", Partitions: []firn.RestoredPartition{{Damaged: make([]string, 100)}}}}},
-		"WARNING: groups may be ahead":                          {Offsets: 1},
-		"stop the old producers of: a.":                         {Topics: []firn.RestoredTopic{{Name: "a", MayForgetProducers: true}, {Name: "b"}}},
-		"Added 0 topics to cluster bb":                          {AddedToNode: true, Cluster: "bb"},
-		"do not run the restore on them":                        {OtherNodes: true},
-		"that node's directories must be emptied":               {RestoredBefore: true},
-		"keeps that as a dynamic cluster default":               limit(func(l *firn.RestoreLimit) { l.Kept = true }),
-		"sets retention.ms=-1 on: a, b.":                        limit(func(l *firn.RestoreLimit) { l.Kept, l.KeptOn = true, []string{"a", "b"} }),
-		"records of: a.\nTo keep them, set log.retention.ms=-1": limit(func(l *firn.RestoreLimit) { l.Expiring = []string{"a"} }),
+		"a-0: 90 more":                                         {Topics: []firn.RestoredTopic{{Name: "a", Partitions: []firn.RestoredPartition{{Damaged: make([]string, 100)}}}}},
+		"WARNING: groups may be ahead":                         {Offsets: 1},
+		"stop the old producers of: a.":                        {Topics: []firn.RestoredTopic{{Name: "a", MayForgetProducers: true}, {Name: "b"}}},
+		"Added 0 topics to cluster bb":                         {AddedToNode: true, Cluster: "bb"},
+		"do not run the restore on them":                       {OtherNodes: true},
+		"that node's directories must be emptied":              {RestoredBefore: true},
+		"keeps log.retention.ms=-1 until `firn broker config`": limit(func(l *firn.RestoreLimit) { l.Kept = true }),
+		"sets retention.ms=-1 on: a, b.":                       limit(func(l *firn.RestoreLimit) { l.Kept, l.KeptOn = true, []string{"a", "b"} }),
 	} {
 		var out bytes.Buffer
 		if err := report.WriteText(&out); err != nil || !strings.Contains(out.String(), want) || strings.Count(out.String(), "\n") > 30 {

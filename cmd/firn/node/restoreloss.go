@@ -128,21 +128,13 @@ func (r *restoreResult) writeLimits(w io.Writer) {
 			old = "the checkpoint does not have the old cluster's value"
 		}
 		differs := fmt.Sprintf("%s is %s on this node, and %s.", l.Name, quotedIfEmpty(l.Value), old)
-		switch {
-		case len(l.KeptOn) > 0:
+		if len(l.KeptOn) > 0 {
 			fmt.Fprintf(w, "%s\nThe restore sets %s=%s on: %s.\n", differs, l.TopicSetting, l.Safe,
 				strings.Join(l.KeptOn, ", "))
-		case l.Kept:
-			fmt.Fprintf(w, "%s\nThe restore keeps that as a dynamic cluster default, which overrides the "+
-				"configuration files.\n", differs)
-		case len(l.Expiring) > 0:
-			fmt.Fprintf(w, "WARNING: %s\nOnce the node starts, retention removes restored records of: %s.\n"+
-				"To keep them, set %s=%s on every node before the first start.\n",
-				differs, strings.Join(l.Expiring, ", "), l.Name, l.Safe)
-		default:
-			fmt.Fprintf(w, "WARNING: %s\nThat deletes more. To avoid it, set %s=%s on every node before the "+
-				"first start.\n", differs, l.Name, l.Safe)
+			continue
 		}
+		fmt.Fprintf(w, "%s\nThe restored cluster keeps %s=%s until `firn broker config` changes it.\n", differs, l.Name,
+			l.Safe)
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/firnlog/firn/internal/brokerinfo"
 	"github.com/firnlog/firn/internal/removal"
 	"github.com/firnlog/firn/internal/settings"
 )
@@ -76,7 +77,7 @@ func (c Change) apply(configs []kmsg.DescribeConfigsResponseResourceConfig) (bef
 		var synonyms []kmsg.DescribeConfigsResponseResourceConfigConfigSynonym
 		for i := range configs {
 			if configs[i].Name == name && configs[i].Value != nil {
-				before[name], synonyms = *configs[i].Value, configs[i].ConfigSynonyms
+				before[name], synonyms = *configs[i].Value, c.remaining(&configs[i])
 			}
 		}
 		if after[name] = before[name]; c.touches(name) {
@@ -84,6 +85,16 @@ func (c Change) apply(configs []kmsg.DescribeConfigsResponseResourceConfig) (bef
 		}
 	}
 	return before, after
+}
+
+// remaining returns the synonyms of a topic's setting without a kept default, which comes first, if the change ends it.
+func (c Change) remaining(config *kmsg.DescribeConfigsResponseResourceConfig,
+) []kmsg.DescribeConfigsResponseResourceConfigConfigSynonym {
+	synonyms := config.ConfigSynonyms
+	if c.Source != kmsg.ConfigSourceDynamicTopicConfig && brokerinfo.KeptFrom(config) != "" && len(synonyms) > 0 {
+		return synonyms[1:]
+	}
+	return synonyms
 }
 
 // resolve returns the value that a topic setting has after the change.

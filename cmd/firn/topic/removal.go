@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn/cmd/firn/cli"
+	"github.com/firnlog/firn/internal/brokerinfo"
 	"github.com/firnlog/firn/internal/removal"
 	"github.com/firnlog/firn/internal/settings"
 )
@@ -116,9 +117,11 @@ func describeSettings(client *cli.Session, broker kmsg.Requestor, names, keys []
 	}
 	request := kmsg.DescribeConfigsRequest{IncludeSynonyms: true}
 	for _, name := range names {
-		request.Resources = append(request.Resources, kmsg.DescribeConfigsRequestResource{
+		resource := kmsg.DescribeConfigsRequestResource{
 			ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name, ConfigNames: keys,
-		})
+		}
+		brokerinfo.Ask(&resource.UnknownTags)
+		request.Resources = append(request.Resources, resource)
 	}
 	response, err := request.RequestWith(client.Ctx, broker)
 	if err != nil {

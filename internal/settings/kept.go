@@ -1,0 +1,136 @@
+package settings
+
+import (
+	"maps"
+	"slices"
+	"strings"
+)
+
+// Kept is a default that removes records, as the cluster has recorded it in BrokerLayers.Defaults. It stays in effect
+// when the setting that it came from disappears. See Removal.
+type Kept struct {
+	Name  string // the broker setting
+	Value string
+	From  string // the id of the broker that had it, FromRestore or FromRecovery
+	// Instead is the value that the brokers' settings alone give. Only Removal.Apply sets it.
+	Instead string
+}
+
+// The origins of a value that stays pinned until every broker has it, because the files that meet the records after a
+// disaster may be samples, or those of the one odd broker.
+const (
+	FromRestore  = "restore"
+	FromRecovery = "recovery"
+)
+
+// A broker setting's name follows these prefixes in the keys of its record. Release 0.8 ignores such keys.
+const (
+	keptPrefix     = "kept:"
+	keptFromPrefix = "kept.from:"
+)
+
+// Origin says where the value comes from, to follow "kept from".
+func (k Kept) Origin() string {
+	switch k.From {
+	case FromRestore:
+		return "before the restore"
+	case FromRecovery:
+		return "before the quorum recovery"
+	}
+	return "an earlier value of broker " + k.From
+}
+
+// KeptKeys returns the keys of BrokerLayers.Defaults that record the default of one of Removing.
+func KeptKeys(name string) (value, from string) {
+	return keptPrefix + DefaultOf(name), keptFromPrefix + DefaultOf(name)
+}
+
+// KeptIn returns the recorded default of one of Removing.
+func KeptIn(defaults map[string]string, name string) (kept Kept, recorded bool) {
+	valueKey, fromKey := KeptKeys(name)
+	value, recorded := defaults[valueKey]
+	return Kept{Name: DefaultOf(name), Value: value, From: defaults[fromKey]}, recorded
+}
+
+// KeepsAny reports whether a cluster has recorded a default that removes records.
+func KeepsAny(defaults map[string]string) bool {
+	for key := range defaults {
+		if strings.HasPrefix(key, keptPrefix) {
+			return true
+		}
+	}
+	return false
+}
+
+// Pin returns a copy of defaults that records values, which have the form of Removal.Values. from is FromRestore or
+// FromRecovery.
+func Pin(defaults, values map[string]string, from string) map[string]string {
+	next := map[string]string{}
+	maps.Copy(next, defaults)
+	for _, name := range Removing() {
+		if value, known := values[DefaultOf(name)]; known {
+			valueKey, fromKey := KeptKeys(name)
+			next[valueKey], next[fromKey] = value, from
+		}
+	}
+	return next
+}
+
+// Record returns a copy of r.Defaults that records the values in effect, as far as a missing line or a missing broker
+// could shorten them. The copy gives the same Values.
+func (r Removal) Record() map[string]string {
+	next := map[string]string{}
+	maps.Copy(next, r.Defaults)
+	for _, name := range Removing() {
+		valueKey, fromKey := KeptKeys(name)
+		if kept, needed := r.record(name); needed {
+			next[valueKey], next[fromKey] = kept.Value, kept.From
+		} else {
+			delete(next, valueKey)
+			delete(next, fromKey)
+		}
+	}
+	return next
+}
+
+func (r Removal) record(name string) (next Kept, needed bool) {
+	last, recorded := KeptIn(r.Defaults, name)
+	value := r.value(name)
+	lacks := func(value string) func(RemovingBroker) bool {
+		return func(broker RemovingBroker) bool {
+			own, _ := r.valueOf(broker, name)
+			return broker.Settings == nil || RemovesMore(name, own, value)
+		}
+	}
+	if (last.From == FromRestore || last.From == FromRecovery) && slices.ContainsFunc(r.brokers(), lacks(last.Value)) {
+		return Kept{Value: value, From: last.From}, true
+	}
+	// The built-in default cannot disappear, and a dynamic default is deleted only by name.
+	unset, _ := r.valueOf(RemovingBroker{}, name)
+	known := slices.DeleteFunc(slices.Clone(r.Brokers), func(broker RemovingBroker) bool { return broker.Settings == nil })
+	if !RemovesMore(name, unset, value) && !slices.ContainsFunc(known, lacks(value)) {
+		return Kept{}, false
+	}
+	next = Kept{Value: value, From: last.From}
+	for _, broker := range known {
+		own, _ := r.valueOf(broker, name)
+		if own == value {
+			return Kept{Value: value, From: broker.ID}, true
+		}
+		// No broker has the combination of two cleanup policies.
+		if changed := !recorded || last.Value != value; changed && RemovesMore(name, unset, own) {
+			next.From = broker.ID
+		}
+	}
+	return next, next.From != ""
+}
+
+// KeptOrigin returns the Origin of a broker setting's value, or "" if the value in effect is not a kept one.
+func (l BrokerLayers) KeptOrigin(setting string) string {
+	for _, kept := range l.Kept {
+		if kept.Name == setting {
+			return kept.Origin()
+		}
+	}
+	return ""
+}

@@ -1,0 +1,95 @@
+package settings
+
+import (
+	"maps"
+	"strconv"
+	"strings"
+	"testing"
+)
+
+// Each step lists the files of the brokers 1, 2, ..., separated by spaces: "-" is an empty file, "?" a broker that has
+// not published its file, and "x" one that is not registered. The step "restore" pins the values.
+func TestOnlyAStatementShortensADefault(t *testing.T) {
+	const week = "604800000"
+	for name, test := range map[string]struct {
+		setting    string
+		steps      []string
+		want, from string
+	}{
+		"a longer line disappears":     {"retention.ms", []string{"-1", "-"}, "-1", "1"},
+		"a shorter line disappears":    {"retention.ms", []string{"5", "-"}, week, ""},
+		"the line returns":             {"retention.ms", []string{"-1", "-", "-1"}, "-1", ""},
+		"a shorter line follows":       {"retention.ms", []string{"-1", "-", "5", "-"}, week, ""},
+		"the only line disappears":     {"retention.ms", []string{"- - -1", "- - -"}, "-1", "3"},
+		"a rolling change has begun":   {"retention.ms", []string{"-1 -1 -1", "5 -1 -1", "5 5 -1"}, "-1", ""},
+		"a rolling change ends":        {"retention.ms", []string{"-1 -1", "5 -1", "5 5"}, "5", ""},
+		"a rolling change drops it":    {"retention.ms", []string{"-1 -1", "5 -1", "5 -"}, "-1", "2"},
+		"its broker is unregistered":   {"retention.ms", []string{"-1 5 5", "x 5 5", "x 5 5 5"}, "-1", "1"},
+		"only the odd broker is left":  {"retention.ms", []string{"- - 5", "x - 5", "x x 5"}, week, "2"},
+		"another broker has it too":    {"retention.ms", []string{"-1 -1 5", "x -1 5", "x 5 5"}, "5", ""},
+		"a joining broker is unknown":  {"retention.ms", []string{"5 5", "5 5 ?"}, week, ""},
+		"it leaves before publishing":  {"retention.ms", []string{"5 5", "5 5 ?", "5 5"}, "5", ""},
+		"a restore meets a sample":     {"retention.ms", []string{"-1", "restore", "5", "5 5", "6 6"}, "-1", FromRestore},
+		"it had the built-in default":  {"retention.bytes", []string{"-", "restore", "?", "5"}, "-1", FromRestore},
+		"the files catch up":           {"retention.ms", []string{"-1", "restore", "5", "-1", "5"}, "5", ""},
+		"compaction stays the default": {"cleanup.policy", []string{"compact", "-"}, "compact", "1"},
+		"compaction is not kept on":    {"cleanup.policy", []string{"compact,delete", "-"}, "delete", ""},
+		"compaction is rolled out":     {"cleanup.policy", []string{"- -", "compact -", "compact compact"}, "compact", ""},
+		"compaction is taken back":     {"cleanup.policy", []string{"- -", "compact -", "- -"}, "", "1"},
+		"tombstones":                   {"delete.retention.ms", []string{"99999999", "-"}, "99999999", "1"},
+		"the least lag":                {"min.compaction.lag.ms", []string{"7", "-"}, "7", "1"},
+		"undo":                         {UndoMs, []string{"999999999", "-"}, "999999999", "1"},
+	} {
+		var r Removal
+		for _, step := range test.steps {
+			if step == "restore" {
+				r.Defaults = Pin(r.Defaults, r.Values(), FromRestore)
+				continue
+			}
+			r.Brokers = brokersWith(DefaultOf(test.setting), step)
+			before := r.Values()
+			r.Defaults = r.Record()
+			if !maps.Equal(before, r.Values()) || !maps.Equal(r.Defaults, r.Record()) {
+				t.Errorf("%s: the record %v of %q is not stable", name, r.Defaults, step)
+			}
+		}
+		layers, from := r.Apply(BrokerLayers{}), ""
+		for _, kept := range layers.Kept {
+			from += kept.From
+		}
+		if got := topicValue(test.setting, nil, layers.Lookup); got != test.want || from != test.from {
+			t.Errorf("%s: %q kept from %q, want %q from %q", name, got, from, test.want, test.from)
+		}
+	}
+}
+
+func brokersWith(setting, files string) (brokers []RemovingBroker) {
+	for i, value := range strings.Fields(files) {
+		broker := RemovingBroker{ID: strconv.Itoa(i + 1)}
+		switch value {
+		case "x":
+			continue
+		case "?":
+		case "-":
+			broker.Settings = NoBroker
+		default:
+			broker.Settings = fileOf(setting + "=" + value)
+		}
+		brokers = append(brokers, broker)
+	}
+	return brokers
+}
+
+func TestDefaultSettingsRecordNothing(t *testing.T) {
+	if recorded := (Removal{Brokers: brokersWith("", "- - ?")}).Record(); len(recorded) > 0 {
+		t.Errorf("recorded %v", recorded)
+	}
+}
+
+func TestAKeptCompactionLagLeavesTopicsValid(t *testing.T) {
+	r := Removal{Brokers: brokersWith("log.cleaner.min.compaction.lag.ms", "7")}
+	r.Defaults, r.Brokers = r.Record(), brokersWith("log.cleaner.max.compaction.lag.ms", "5")
+	if err := CheckTopicChange(nil, nil, r.Apply(BrokerLayers{Static: r.Brokers[0].Settings}).Lookup); err != nil {
+		t.Error(err)
+	}
+}
