@@ -229,7 +229,7 @@ func (p *leaderPlay) metadata() {
 	spec.MinISR = int32(p.number("minimum", max(1, int64(spec.MinISR))))
 	for _, id := range spec.Replicas {
 		if p.brokers[id] == nil {
-			p.brokers[id] = &image.Broker{ID: id, Epoch: int64(id)}
+			p.brokers[id] = &image.Broker{ID: id, Epoch: int64(id), Rack: new(fmt.Sprint("rack of ", id))}
 		}
 		broker := *p.brokers[id]
 		broker.Fenced = slices.Contains(p.ids("fenced", nil), id)
