@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
 	"time"
 
 	"github.com/firnlog/firn/table/iceberg"
@@ -19,6 +20,10 @@ var ErrMaintenance = errors.New("no rows are missing, but the table's maintenanc
 // idleInterval is the minimum time between maintenance passes, such as snapshot expiry, while there are no new records.
 // It is also the delay before a postponed repair is retried.
 const idleInterval = time.Hour
+
+// ownDataFile matches the keys of firn's data files. Their names start with a plan's id or a table's NamePrefix, or in
+// the tables of early releases with "merged".
+var ownDataFile = regexp.MustCompile(`^data/([0-9a-f]{32}|firn|merged)-`)
 
 // maintainIdle maintains the table after a run that committed nothing, at most once per idleInterval.
 func (e *Export) maintainIdle(ctx context.Context, layout Layout) error {
@@ -77,8 +82,8 @@ func (e *Export) Maintain(ctx context.Context, layout Layout) error {
 		}.Rewrite(ctx, table, data, deletes)
 	}
 	report, err := maintain.Run(ctx, e.Table.Catalog, maintain.Options{
-		Rewrite: merge, Summary: carriedPosition, Needed: oldestNeeded, Orphans: e.Table.newDay,
-		FullRows: parquetfile.MaxRows(leavesOf(e.Table.fields())),
+		Rewrite: merge, Wrote: ownDataFile.MatchString, Summary: carriedPosition, Needed: oldestNeeded,
+		Orphans: e.Table.newDay, FullRows: parquetfile.MaxRows(leavesOf(e.Table.fields())),
 	})
 	e.Table.newDay = false
 	if report != (maintain.Report{}) {

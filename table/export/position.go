@@ -207,6 +207,10 @@ func undoRolledBack(table *iceberg.Table, p position) (_ position, known bool, e
 	if !known {
 		return p, false, nil
 	}
+	// Expiry has removed snapshots between the main branch and these, so their commits cannot be undone.
+	if first := left[len(left)-1]; first.ParentID == nil || !main[*first.ParentID] {
+		return p, false, errLostPosition
+	}
 	for _, s := range left {
 		if s.Summary[keyFrom] == "" {
 			continue

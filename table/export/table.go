@@ -224,7 +224,8 @@ func (t *Table) Begin(ctx context.Context, plan *Plan, pin json.RawMessage) erro
 		return fmt.Errorf("%w: it has just been created", errStale)
 	}
 	wanted := plan.neededFields(table.Schema().Fields)
-	if table, err = iceberg.EvolveSchema(ctx, t.Catalog, wanted, plan.options()); err != nil {
+	properties := overlay(adoptionProperties(table), plan.options())
+	if table, err = iceberg.EvolveSchema(ctx, t.Catalog, wanted, properties); err != nil {
 		return err
 	}
 	if table, err = t.partition(ctx, table, definition.Partitions); err != nil {
@@ -242,6 +243,16 @@ func (t *Table) Begin(ctx context.Context, plan *Plan, pin json.RawMessage) erro
 		return err
 	}
 	return t.ledger().begin(ctx, plan, pin, openPlanKey(plan.Table.Previous))
+}
+
+// adoptionProperties returns the properties that a table of another engine needs with firn's first commit, or nil.
+// Iceberg keeps all metadata files by default, but an iceberg.Directory does not.
+func adoptionProperties(table *iceberg.Table) map[string]string {
+	_, chosen := table.Properties[iceberg.PropertyDeleteVersions]
+	if chosen || IsOwn(table) || !table.InDirectory {
+		return nil
+	}
+	return map[string]string{iceberg.PropertyDeleteVersions: "false"}
 }
 
 // dropForeign removes an uncommitted first plan left behind by an earlier table at the same location.

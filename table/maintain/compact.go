@@ -58,6 +58,9 @@ func (r *run) usable() func(*iceberg.DataFile) bool {
 	writable := r.Rewrite != nil && t.Writable(t.DefaultSpecID)
 	return func(f *iceberg.DataFile) bool {
 		key, err := t.Storage.Key(f.Path)
+		if f.Content == iceberg.Data && r.Wrote != nil && !r.Wrote(key) {
+			return false
+		}
 		return writable && err == nil && objectstore.CheckKey(key) == nil && f.Plain() && f.SpecID == t.DefaultSpecID
 	}
 }

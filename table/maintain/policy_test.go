@@ -71,7 +71,7 @@ func history(count int, step time.Duration, summaryBytes int, more ...iceberg.Ta
 	for id := int64(1); id <= int64(count); id++ {
 		updates = append(updates, iceberg.TableUpdate{Action: iceberg.AddSnapshot, Snapshot: &iceberg.Snapshot{
 			ID: id, ParentID: new(id - 1), SequenceNumber: id, TimestampMs: id * step.Milliseconds(),
-			Summary: map[string]string{"a": strings.Repeat("a", summaryBytes)},
+			Summary: map[string]string{"engine-name": "firn", "a": strings.Repeat("a", summaryBytes)},
 		}})
 	}
 	updates = append(updates, ref(iceberg.Main, iceberg.Ref{SnapshotID: int64(count), Type: iceberg.Branch}))
@@ -96,7 +96,7 @@ func TestWhichSnapshotsExpire(t *testing.T) {
 	}{
 		"young":                     {history(1000, time.Second, 0), 0, 0, 1},
 		"too many":                  {history(1001, time.Second, 0), 0, 101, 102},
-		"too large":                 {history(200, time.Second, 10_000), 0, 60, 61},
+		"too large":                 {history(200, time.Second, 9_979), 0, 60, 61},
 		"replaced just now":         {history(2, 7*day, 0), 0, 0, 1},
 		"old":                       {history(6, 2*day, 0), 0, 4, 5},
 		"waiting for a batch":       {history(28, time.Hour, 0), 0, 0, 1},
@@ -118,5 +118,33 @@ func TestWhichSnapshotsExpire(t *testing.T) {
 	}
 	if _, err := planExpiry(&iceberg.Table{Metadata: history(6, day, 0, property(propertyMaxAge, "7d"))}, 0, 0); err == nil {
 		t.Error("an invalid age was accepted")
+	}
+}
+
+func TestSnapshotsOfOtherEnginesExpireOnlyByTheTablesProperties(t *testing.T) {
+	const day = 24 * time.Hour
+	for name, test := range map[string]struct {
+		table        *iceberg.Metadata
+		others       int // the oldest snapshots are another engine's
+		catalogLimit int
+		own, foreign int // the numbers that expire
+	}{
+		"old":                   {history(8, 2*day, 0), 3, 0, 3, 0},
+		"too many":              {history(2000, time.Second, 0), 1500, 0, 0, 0},
+		"too many of both":      {history(1011, time.Second, 0), 10, 0, 101, 0},
+		"the table's age":       {history(8, 2*day, 0, property(propertyMaxAge, "1000")), 3, 0, 3, 3},
+		"Iceberg's default age": {history(8, 2*day, 0, property(propertyMinCount, "1")), 6, 0, 0, 4},
+		"the catalog's limit":   {history(10, time.Second, 10_000), 5, 120_000, 2, 0},
+	} {
+		for _, s := range test.table.Snapshots[:test.others] {
+			s.Summary["engine-name"] = "spark"
+		}
+		table := &iceberg.Table{Metadata: test.table, MaxMetadataBytes: test.catalogLimit}
+		expired := must(planExpiry(table, test.table.Current().TimestampMs, 0))
+		all := len(expired)
+		foreign := len(slices.DeleteFunc(expired, (*iceberg.Snapshot).ByFirn))
+		if all-foreign != test.own || foreign != test.foreign {
+			t.Errorf("%s: %d own and %d other snapshots expire, want %d and %d", name, all-foreign, foreign, test.own, test.foreign)
+		}
 	}
 }

@@ -12,10 +12,14 @@ import (
 )
 
 const (
-	// defaultMaxAge is how long a snapshot stays after the next one has replaced it, if the table does not set
+	// defaultMaxAge is how long a snapshot of firn stays after the next one has replaced it, if the table does not set
 	// propertyMaxAge. maxSnapshots and maxSnapshotBytes can expire it sooner.
 	defaultMaxAge = 24 * time.Hour
-	// maxSnapshots and maxSnapshotBytes limit the retained snapshots so that the table's metadata, which every commit
+	// icebergMaxAge is Iceberg's own default for propertyMaxAge.
+	icebergMaxAge = 5 * 24 * time.Hour
+	// foreverMs is an age that no snapshot reaches, and that leaves room for additions.
+	foreverMs = 1 << 60
+	// maxSnapshots and maxSnapshotBytes limit firn's own snapshots so that the table's metadata, which every commit
 	// rewrites, stays under about 2 MB. They do not apply if the table sets propertyMaxAge.
 	maxSnapshots     = 1000
 	maxSnapshotBytes = 1_600_000
@@ -28,21 +32,35 @@ const (
 	// have a slack of 1/batchShare.
 	batchShare = 10
 
+	expiryProperties = "history.expire."
 	propertyMaxAge   = iceberg.PropertyMaxSnapshotAge
 	propertyMinCount = iceberg.PropertyMinSnapshots
 )
 
-// snapshotBudget returns the size that a table's snapshots may have. Under a catalog's limit, they share the space with
-// the schemas and properties.
+// snapshotBudget returns the size that firn's snapshots may have. Under a catalog's limit, they share the space with
+// the schemas, the properties and the snapshots of other engines.
 func snapshotBudget(t *iceberg.Table) int {
 	if t.MaxMetadataBytes == 0 {
 		return maxSnapshotBytes
 	}
 	budget := t.MaxMetadataBytes*limitPercent/100 - t.Size()
 	for _, s := range t.Snapshots {
-		budget += sizeOf(s)
+		if s.ByFirn() {
+			budget += sizeOf(s)
+		}
 	}
 	return min(budget, maxSnapshotBytes)
+}
+
+// foreignMaxAge returns the age at which the snapshots of other engines expire. They do so only if the table has a
+// property for expiry, and then by Iceberg's rules. tableMaxAge is the value of propertyMaxAge, or 0.
+func foreignMaxAge(m *iceberg.Metadata, tableMaxAge int64) int64 {
+	for name := range m.Properties {
+		if strings.HasPrefix(name, expiryProperties) {
+			return cmp.Or(tableMaxAge, icebergMaxAge.Milliseconds())
+		}
+	}
+	return foreverMs
 }
 
 // planExpiry returns the snapshots to expire. If needed is the id of a snapshot on the main branch, that snapshot and
@@ -70,15 +88,18 @@ func planExpiry(t *iceberg.Table, nowMs, needed int64) (expired []*iceberg.Snaps
 		ages[s.ID], replacedMs = nowMs-replacedMs, s.TimestampMs
 	}
 	held := heldSnapshots(m, ages, maxAge, minCount, needed)
-	bytes, budget, due := 0, snapshotBudget(t), false
-	for i, s := range newestFirst {
-		bytes += sizeOf(s)
-		limited := ownMaxAge == 0
-		nearLimit := i >= maxSnapshots-maxSnapshots/batchShare || bytes > budget-budget/batchShare
-		if !held[s.ID] && (ages[s.ID] > maxAge || limited && nearLimit) {
+	foreignAge, budget := foreignMaxAge(m, ownMaxAge), snapshotBudget(t)
+	count, bytes, due := 0, 0, false
+	for _, s := range newestFirst {
+		age, limited := foreignAge, false
+		if s.ByFirn() {
+			count, bytes = count+1, bytes+sizeOf(s)
+			age, limited = maxAge, ownMaxAge == 0
+		}
+		nearLimit := count > maxSnapshots-maxSnapshots/batchShare || bytes > budget-budget/batchShare
+		if !held[s.ID] && (ages[s.ID] > age || limited && nearLimit) {
 			expired = append(expired, s)
-			due = due || limited && (i >= maxSnapshots || bytes > budget) ||
-				ages[s.ID] > maxAge+maxAge/batchShare
+			due = due || limited && (count > maxSnapshots || bytes > budget) || ages[s.ID] > age+age/batchShare
 		}
 	}
 	if !due {
@@ -121,7 +142,7 @@ func numberProperty(m *iceberg.Metadata, name string) (int64, error) {
 	if err != nil || n < 0 {
 		return 0, fmt.Errorf("the table's property %s is %.40q: set it to a positive number, or remove it", name, text)
 	}
-	return min(max(n, 1), 1<<60), nil
+	return min(max(n, 1), foreverMs), nil
 }
 
 func sizeOf(s *iceberg.Snapshot) int {

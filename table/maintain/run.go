@@ -19,6 +19,8 @@ type RewriteFunc func(ctx context.Context, table *iceberg.Table, data []iceberg.
 type Options struct {
 	// Rewrite merges data files. If it is nil, no data files are rewritten.
 	Rewrite RewriteFunc
+	// Wrote reports whether firn wrote the data file with an object key. Other data files are not rewritten.
+	Wrote func(key string) bool
 	// Summary returns the summary entries to carry over into a maintenance snapshot, such as the export position.
 	Summary func(*iceberg.Table) (map[string]string, error)
 	// Needed returns the id of the oldest snapshot of main that must not expire, or 0.
