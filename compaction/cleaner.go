@@ -45,6 +45,7 @@ type job struct {
 	// True from a call of Compact until nothing is left to clean, or a pass ends as setAside or interrupted.
 	forced       bool
 	forcedAt     time.Time // time of the last call of Compact
+	unfinished   bool      // the log has been blocked ever since a requested pass
 	backoffUntil time.Time // end of the backoff after a pass that failed transiently, or during which the log changed
 	failure      error     // why the copy is uncleanable, or nil
 	retryAt      time.Time // when to retry after failure; zero if that failure is not retried on a timer
@@ -278,6 +279,7 @@ func (c *Cleaner) pick(now time.Time, as role) (best picked, found bool) {
 		if !failed {
 			job.failure = nil
 		}
+		job.unfinished = at.assessed.Blocked && (job.forced || job.unfinished)
 		if at.forced && at.forcedAt.Equal(job.forcedAt) && !at.assessed.HasWork() {
 			job.forced = at.assessed.Awaited && now.Sub(job.forcedAt) < awaitedFor
 			c.awaited = c.awaited || job.forced

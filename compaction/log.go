@@ -72,6 +72,9 @@ type LogState struct {
 	// Awaited is set if some sealed segments cannot be cleaned until they are uploaded, replicated or backed up. A pass
 	// requested through Cleaner.Compact waits for them.
 	Awaited bool
+	// Blocked says why some sealed segments cannot be cleaned until another program has read them, or is nil. A pass
+	// requested through Cleaner.Compact that ends meanwhile reports it.
+	Blocked error
 	// Held forbids all cleaning passes, as under a legal hold. Deferred allows only the passes requested through
 	// Cleaner.Compact.
 	Held, Deferred bool
@@ -94,6 +97,7 @@ type Segment struct {
 	IndexBytes     int64 // size of its largest index or, for a remote segment, of its whole tail
 	FirstTimestamp int64 // max timestamp of the first batch or, for a remote segment, the segment's min timestamp
 	LastTimestamp  int64 // max record timestamp, or the time of the last append if there is none
+	LastAppendedAt int64 // broker time of the last append
 }
 
 // Settings are the topic settings that affect compaction.

@@ -20,6 +20,7 @@ type assessment struct {
 	// all are removable or a horizon can be set, and recent writes do not postpone the pass (see restMs).
 	SomeLeft, AllLeft bool
 	Awaited           bool // copied from LogState.Awaited
+	Blocked           bool // true if LogState.Blocked is set
 }
 
 // restMs limits how often tombstones trigger a pass over a log that is still being written. Such a pass waits until the
@@ -30,6 +31,7 @@ const restMs = 24 * 60 * 60 * 1000
 // and before the first dirty segment with a record that is younger than min.compaction.lag.ms.
 func assess(state LogState, now int64) assessment {
 	a := assessment{StartOffset: state.Cleaned.Offset, EndOffset: state.Cleaned.Offset, Awaited: state.Awaited}
+	a.Blocked = state.Blocked != nil
 	if len(state.Segments) == 0 {
 		return a
 	}

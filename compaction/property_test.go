@@ -367,3 +367,57 @@ func TestAPassIsTheSameTwice(t *testing.T) {
 		}
 	})
 }
+
+// readBehind is a log with a reader, such as a table, whose position restricts the cleaner as node/upkeep does.
+type readBehind struct {
+	*memLog
+	position int64
+	appends  bool // the reader needs every record, and not only the last of each key
+}
+
+func (l readBehind) State() (LogState, error) {
+	state, err := l.memLog.State()
+	state.CleanedElsewhere = min(state.CleanedElsewhere, l.position)
+	if l.appends {
+		state.LastStable = min(state.LastStable, l.position)
+	}
+	return state, err
+}
+
+func TestAReaderThatIsBehindMissesNothingThatItNeeds(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		h := newHistory(t)
+		work := newWorkspace(slotBytes*rapid.Int64Range(1, 30).Draw(t, "slots"), 0.9)
+		appends, position := rapid.Bool().Draw(t, "appends"), int64(0)
+		for range rapid.IntRange(1, 6).Draw(t, "rounds") {
+			position = rapid.Int64Range(position, h.next).Draw(t, "position")
+			log := readBehind{h.log, position, appends}
+			if rapid.Bool().Draw(t, "the position is unknown") {
+				log.position = 0
+			}
+			h.log.steps = rapid.IntRange(0, 200).Draw(t, "crash after")
+			if _, err := clean(t.Context(), log, work, passOptions{Now: h.now}); err != nil && !errors.Is(err, errCrash) {
+				t.Fatal(err)
+			}
+			h.log.steps = -1
+			present := map[int64]bool{}
+			for _, e := range read(t, h.log).entries {
+				present[e.offset] = true
+			}
+			replaced := map[string]bool{}
+			for _, offset := range slices.Backward(slices.Sorted(maps.Keys(h.entries))) {
+				e := h.entries[offset]
+				if offset < position || h.aborted[offset] {
+					continue
+				}
+				if !present[offset] && (appends || !replaced[e.key]) {
+					t.Fatalf("%+v was removed, although the reader is at %d", e, position)
+				}
+				replaced[e.key] = true
+			}
+			h.now += rapid.Int64Range(0, 2*retentionMs).Draw(t, "time passes")
+			h.write(record.NoProducerID)
+			h.roll()
+		}
+	})
+}

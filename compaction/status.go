@@ -13,7 +13,8 @@ type Status struct {
 	Waiting bool // true if a pass requested through Compact is pending or still running
 	Running bool
 	Failure error // why the log is uncleanable, or nil
-	// The transient error that interrupted the last pass or prevents reading the remote copy's state, or nil.
+	// The transient error that interrupted the last pass or prevents reading the remote copy's state, or the
+	// LogState.Blocked that has left a requested pass unfinished, or nil.
 	BrokenOff  error
 	Stats      Stats // the progress of the current or last pass
 	Passes     int64 // completed passes over the local and the remote copy since the broker started
@@ -92,6 +93,9 @@ func (c *Cleaner) statusOf(at target, log Log) (Status, error) {
 		Stats: job.stats, Passes: job.passes, LastPassAt: -1,
 		DirtyRatio: assessed.Ratio(), DirtyBytes: assessed.CleanableBytes,
 		DelayMs: assessed.DelayMs,
+	}
+	if status.BrokenOff == nil && !status.Waiting && (job.forced || job.unfinished) {
+		status.BrokenOff = state.Blocked
 	}
 	if state.Held || state.Deferred {
 		status.DelayMs, status.Waiting = 0, status.Waiting && !state.Held

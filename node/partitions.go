@@ -121,6 +121,7 @@ func newPartitions(parts *lifecycle.Parts, b *base.Base, h *history, m *membersh
 		ElapsedMs: b.Meta.ElapsedMs, Expire: h.tier.Expire, Disowned: h.disowned, Evictable: h.tier.Tracker().Evictable,
 		DiskShort: diskShort(b), Wake: func(tp kafka.TopicPartition) { p.retention.Wake(tp) },
 		MayCompact: h.points.MayCompact, HideForTable: h.tier.HideForTable, TableNeeds: tableNeeds(b, p), Now: b.Now,
+		ReserveBytes: b.Config.Log.ReserveBytes,
 	}
 	p.upkeep = looked
 	p.retention = retention.New(retention.Options{

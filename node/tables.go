@@ -52,7 +52,7 @@ func newTables(b *base.Base, h *history, p *partitions, handlers *api.Handlers, 
 	cfg, pins := &b.Config, newPins(b, h, p, deps)
 	manager := tables.New(tables.Options{
 		Logger: b.Logger, NodeID: cfg.NodeID, Image: b.Meta.Image, Launch: deps.Exporter, Rand: newRand(), Heavy: b.Heavy,
-		InheritsSSEC: inheritsSSEC(cfg),
+		InheritsSSEC: inheritsSSEC(cfg), Layers: b.Layers,
 		Config: tables.Config{
 			Warehouse: warehouseOf(cfg), Catalog: cfg.Export.Catalog, Store: pins.Store,
 			Scratch: path.Join(cfg.DataDir, "export"), LeaveBytes: 2 * cfg.Log.ReserveBytes,
@@ -78,10 +78,11 @@ func newTables(b *base.Base, h *history, p *partitions, handlers *api.Handlers, 
 	tables.StatusRPC.Serve(p.questions, manager.Status)
 	b.Registerer.MustRegister(tables.NewCollector(manager))
 	p.reports.watch.Tables, p.reports.watch.KeptForTables = manager.Statuses, p.upkeep.KeptForTables
+	p.reports.watch.HeldForTables = p.upkeep.HeldForTables
 	return manager
 }
 
-// tableNeeds returns the function that tells retention which records the managed tables still need.
+// tableNeeds returns the function that tells retention and compaction which records the managed tables still need.
 func tableNeeds(b *base.Base, p *partitions) func(context.Context, kafka.TopicIDPartition) int64 {
 	return (&tables.Positions{Brokers: p.questions, Image: b.Meta.Image, Layers: b.Layers}).Needs
 }

@@ -120,6 +120,8 @@ type Report struct {
 	Tables []Table `json:",omitempty"`
 	// KeptForTables lists the partitions that the node leads and whose expired records stay until their table has them.
 	KeptForTables []Trouble `json:",omitempty"`
+	// HeldForTables lists the partitions that the node leads and whose compaction waits for their table.
+	HeldForTables []Trouble `json:",omitempty"`
 }
 
 // Disk describes a log directory, or the metadata directory if that is on a separate volume.

@@ -77,9 +77,9 @@ func (j *judge) pausedTables() {
 		"If no other cluster writes to the same tables, resume them with `"+settings.ResumeExports+"`.")
 }
 
-// keptForTables reports the expired records that wait for a table. It omits tables that keep up, for which some records
-// may wait until the next export.
-func (j *judge) keptForTables() {
+// waitingForTables returns the topics that have records waiting for their table. It omits tables that keep up, for
+// which some records may wait until the next export.
+func (j *judge) waitingForTables(of func(*Report) []Trouble) *subject {
 	stuck := map[string]bool{}
 	for i := range j.Reports {
 		for _, t := range j.Reports[i].Tables {
@@ -87,7 +87,7 @@ func (j *judge) keptForTables() {
 		}
 	}
 	s := j.topicsWith(func(r *Report) (troubles []Trouble) {
-		for _, kept := range r.KeptForTables {
+		for _, kept := range of(r) {
 			exporting, found := j.Image.Partition(kafka.TopicPartition{Topic: kept.Name})
 			if stuck[kept.Name] || found && exporting.Leader == kafka.NoBroker {
 				troubles = append(troubles, kept)
@@ -96,11 +96,23 @@ func (j *judge) keptForTables() {
 		return troubles
 	})
 	s.count = len(s.topics.all)
+	return s
+}
+
+// keptForTables reports the records that retention and compaction keep for a table.
+func (j *judge) keptForTables() {
+	advice := func(s *subject) string {
+		return "Repair the export: `firn topic describe " + s.topics.first("TOPIC") + "` shows its state. To give the " +
+			"records up instead, set `" + settings.UndoMs + "=0` on the topic, or remove `" + settings.ExportTable + "`."
+	}
+	s := j.waitingForTables(func(r *Report) []Trouble { return r.KeptForTables })
 	j.find("tables_delay_retention", view.Warning, s,
 		"Retention keeps "+human.Bytes(s.amount)+" of expired records until the {table|tables} of "+s.topics.text("topic")+
-			" {has|have} them.",
-		"Repair the export: `firn topic describe "+s.topics.first("TOPIC")+"` shows its state. To give the records up "+
-			"instead, set `"+settings.UndoMs+"=0` on the topic, or remove `"+settings.ExportTable+"`.")
+			" {has|have} them.", advice(s))
+	s = j.waitingForTables(func(r *Report) []Trouble { return r.HeldForTables })
+	j.find("tables_delay_compaction", view.Warning, s,
+		"Compaction keeps tombstones or replaced records in "+human.Bytes(s.amount)+" of segments until the "+
+			"{table|tables} of "+s.topics.text("topic")+" {has|have} them.", advice(s))
 }
 
 func (j *judge) tables() {

@@ -36,9 +36,9 @@ func (w *Watch) tables() (troubled []health.Table) {
 	return troubled[:min(len(troubled), maxTroubles)]
 }
 
-func (w *Watch) keptForTables() []health.Trouble {
+func bytesByTopic(partitions map[kafka.TopicPartition]int64) []health.Trouble {
 	kept := troubles{}
-	for tp, bytes := range w.KeptForTables() {
+	for tp, bytes := range partitions {
 		kept.add(health.Trouble{Name: tp.Topic, Amount: bytes})
 	}
 	return kept.list()

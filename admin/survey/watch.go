@@ -75,6 +75,8 @@ type Watch struct {
 	Tables      func() []tables.Status
 	// KeptForTables returns the bytes that retention would remove if the topics' tables had them.
 	KeptForTables func() map[kafka.TopicPartition]int64
+	// HeldForTables returns the bytes of compacted logs that the topics' tables lack.
+	HeldForTables func() map[kafka.TopicPartition]int64
 
 	// Only Run accesses the fields from here up to mu.
 

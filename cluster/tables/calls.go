@@ -29,6 +29,7 @@ func (m *Manager) serve(conn *duplex.Conn) {
 	ErasedCall.Serve(conn, m.erased)
 	LocateCall.Serve(conn, m.locate)
 	KeptCall.Serve(conn, m.kept)
+	RemovedCall.Serve(conn, m.removed)
 	serveSchemas(conn, m.options.Schemas)
 	conn.Serve(KafkaCall, func(ctx context.Context, request []byte) ([]byte, error) {
 		if len(request) < 4 {

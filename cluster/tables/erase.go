@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"math"
 
 	"golang.org/x/sync/errgroup"
 
@@ -19,6 +20,9 @@ const (
 	ErasedCall duplex.Method[Erased, struct{}] = 11
 	// DecodeKeysCall asks the export process to decode record keys into the forms in which a table stores them.
 	DecodeKeysCall duplex.Method[Keys, DecodedKeys] = 12
+	// RemovedCall returns how many records erasures may have removed from a partition of a job's topic, at or above an
+	// offset. That is math.MaxInt64 while an erasure is removing them.
+	RemovedCall duplex.Method[RemovedFrom, int64] = 16
 )
 
 // Erasure holds the fields of an image.Erasure that the export process needs to delete records by key from a table.
@@ -38,6 +42,13 @@ type Erased struct {
 	UUID      string // the table's id
 	Rows      int64
 	Unreached []string // see command.ConfirmTable
+}
+
+// RemovedFrom is the request of RemovedCall.
+type RemovedFrom struct {
+	Job       JobID
+	Partition int32
+	Offset    int64
 }
 
 // Keys is the request of DecodeKeysCall.
@@ -76,6 +87,31 @@ func erasureOf(img *image.Image, id kafka.UUID) *Erasure {
 		erasure.Ends, erasure.Epochs[int32(i)] = append(erasure.Ends, p.End), int32(p.Epoch)
 	}
 	return erasure
+}
+
+func (m *Manager) removed(ctx context.Context, from RemovedFrom) (records int64, _ error) {
+	table, err := m.update(from.Job, nil)
+	if err != nil {
+		return 0, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, pinTimeout)
+	defer cancel()
+	if err := m.options.CatchUp(ctx); err != nil {
+		return 0, fmt.Errorf("look up the topic's erasures: %w", err)
+	}
+	for _, e := range m.options.Image().Erasures {
+		if e.TopicID != table.TopicID || int(from.Partition) >= len(e.Partitions) {
+			continue
+		}
+		switch p := e.Partitions[from.Partition]; {
+		case p.End <= from.Offset:
+		case e.Stage == image.ErasureRewriting && p.Next < p.End:
+			return math.MaxInt64, nil
+		default:
+			records += p.Records
+		}
+	}
+	return records, nil
 }
 
 func (m *Manager) erased(ctx context.Context, erased Erased) (none struct{}, err error) {

@@ -13,6 +13,7 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/retry"
 	"github.com/firnlog/firn/internal/schema"
+	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 )
@@ -34,6 +35,7 @@ type Options struct {
 	Logger  *slog.Logger
 	NodeID  kafka.BrokerID
 	Image   func() *image.Image
+	Layers  func(*image.Image) settings.BrokerLayers
 	Config  Config
 	Launch  Launcher // nil on an embedded node
 	Rand    *rand.Rand
@@ -92,6 +94,9 @@ func (m *Manager) hasTasks() bool {
 // settings change, unless the table's name changes.
 func (m *Manager) assign(img *image.Image) {
 	wanted := assigned(img, m.options.NodeID, m.options.Config)
+	for i, table := range wanted {
+		wanted[i].KeepsTombstones = table.Upserts() && keepsTombstones(img, table.TopicID, m.options.Layers(img))
+	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	before, left := m.tasks, map[kafka.TopicID]*task{}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/firnlog/firn/internal/duplex"
+	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/rpc"
 	"github.com/firnlog/firn/internal/settings"
@@ -19,7 +20,7 @@ import (
 // partitions of a topic in a retention run.
 const positionAge = 2 * time.Second
 
-// Positions tells the leaders of a topic's partitions how far its table has come, by asking the exporting broker.
+// Positions tells the replicas of a topic's partitions how far its table has come, by asking the exporting broker.
 type Positions struct {
 	Brokers rpc.Brokers
 	Image   func() *image.Image
@@ -36,8 +37,8 @@ type position struct {
 }
 
 // Needs returns the first offset of a partition that the topic's table may lack. That is 0 if the table's position is
-// unknown, as after a restart while the warehouse is unreachable. It returns math.MaxInt64 if retention does not wait:
-// the topic has no table or no undo period, or the tables are paused.
+// unknown, as after a restart while the warehouse is unreachable. It returns math.MaxInt64 if nothing waits for a
+// table.
 func (p *Positions) Needs(ctx context.Context, id kafka.TopicIDPartition) int64 {
 	img := p.Image()
 	topic, found := img.TopicByID(id.ID)
@@ -45,8 +46,7 @@ func (p *Positions) Needs(ctx context.Context, id kafka.TopicIDPartition) int64 
 		return 0
 	}
 	table := settings.ExportOf(topic.Configs).Table
-	undo := settings.UndoOfRemote(topic.Name, topic.Configs, p.Layers(img).Lookup)
-	if table == "" || !undo.On() || ArePaused(img) {
+	if !waitsForTable(img, topic.TopicInfo(), p.Layers(img)) {
 		return math.MaxInt64
 	}
 	p.mu.Lock()
@@ -58,6 +58,21 @@ func (p *Positions) Needs(ctx context.Context, id kafka.TopicIDPartition) int64 
 		p.remember(id.ID, known)
 	}
 	return known.next[id.Partition]
+}
+
+// waitsForTable reports whether retention and compaction wait for a topic's table. They do not if the topic has no
+// table or no undo period, or if the tables are paused.
+func waitsForTable(img *image.Image, topic image.TopicInfo, layers settings.BrokerLayers) bool {
+	undo := settings.UndoOfRemote(topic.Name, topic.Configs, layers.Lookup)
+	return settings.ExportOf(topic.Configs).Table != "" && undo.On() && !ArePaused(img)
+}
+
+// keepsTombstones reports whether every tombstone of a topic stays until its table has it. The source of an attached or
+// linked topic knows nothing of the table.
+func keepsTombstones(img *image.Image, id kafka.TopicID, layers settings.BrokerLayers) bool {
+	topic, _ := img.TopicInfoByID(id)
+	isCopy := !topic.Source.IsZero() || topic.Linked()
+	return !isCopy && img.Supports(feature.TombstonesWait) && waitsForTable(img, topic, layers)
 }
 
 func (p *Positions) remember(topic kafka.TopicID, known position) {

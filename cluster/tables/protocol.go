@@ -15,7 +15,7 @@ import (
 const KeepCall duplex.Method[Job, struct{}] = 0
 
 // The calls from the export process to its node. A call that names a job fails once the node has cancelled that job.
-// The call numbers 6 to 12, 14 and 15 are defined in schemas.go, erase.go, locations.go and positions.go.
+// The call numbers 6 to 12 and 14 to 16 are defined in schemas.go, erase.go, locations.go and positions.go.
 const (
 	// PermitCall fails unless the job may write to its table now. The export process calls it before each export run and
 	// each table commit.
@@ -59,6 +59,8 @@ type Table struct {
 	TopicID kafka.TopicID
 	settings.Export
 	Erasure kafka.UUID // the id of the erasure that must be applied to the table, or zero
+	// KeepsTombstones is true if the table upserts, and compaction removes no tombstone that it lacks.
+	KeepsTombstones bool
 	// FormerWarehouse replaces Config.Warehouse if the table stays in a warehouse that the broker's settings no longer
 	// name.
 	FormerWarehouse string

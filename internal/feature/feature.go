@@ -14,3 +14,7 @@ const Newest = 13
 // BrokerElections lets an unclean election read the outcomes of transactions from __transaction_state, whose high
 // watermarks restore points then have. A broker also holds the elections that a dedicated controller has begun.
 const BrokerElections = 13
+
+// TombstonesWait means that every broker keeps the tombstones that a managed table lacks, so that its export can rely
+// on that.
+const TombstonesWait = 13

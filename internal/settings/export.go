@@ -151,6 +151,9 @@ type Export struct {
 	SchemaContext string
 }
 
+// Upserts reports whether the table holds only the newest row of each key.
+func (e Export) Upserts() bool { return e.Mode == "upsert" || e.Mode == "debezium" }
+
 // Options returns the values of the table's options by their names in tableoption. Apart from schema and mode, it omits
 // unset options, for which the table keeps its current values.
 func (e Export) Options() map[string]string {

@@ -17,6 +17,7 @@ import (
 type compactedLog struct {
 	*storage.Log
 	partition  *replica.Partition
+	all        *Partitions
 	mayCompact func(id kafka.TopicIDPartition, end int64) int64
 	start      int64 // the local log start offset before the cleaner has read the state
 	deferred   bool
@@ -66,8 +67,10 @@ func (l *compactedLog) State() (compaction.LogState, error) {
 		state.Segments = append(state.Segments, compaction.Segment{
 			BaseOffset: segment.BaseOffset, EndOffset: segment.EndOffset, Size: segment.Size,
 			IndexBytes: segment.IndexBytes, FirstTimestamp: segment.FirstTimestamp, LastTimestamp: last,
+			LastAppendedAt: segment.LastAppendedAt,
 		})
 	}
+	l.all.holdForTable(l.partition, storage.LocalCopy, &state)
 	return state, nil
 }
 

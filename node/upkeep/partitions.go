@@ -32,6 +32,8 @@ type Partitions struct {
 	Evictable func(repair.Eviction) int64
 	// DiskShort reports whether a log directory is low on free space.
 	DiskShort func(dir string) bool
+	// ReserveBytes is the free space below which produce requests are rejected.
+	ReserveBytes int64
 	// Wake makes retention run on a partition soon.
 	Wake func(kafka.TopicPartition)
 	// Expire permanently removes the hidden records whose undo period has ended, in a partition that this broker leads.
@@ -40,8 +42,8 @@ type Partitions struct {
 	// HideForTable hides the records below offset, and keeps them for the topic's table. seen is the end of the hidden
 	// records on which the caller based its decision.
 	HideForTable func(ctx context.Context, id kafka.TopicIDPartition, seen, offset int64) error
-	// TableNeeds returns the first offset that a topic's managed table may still need, or math.MaxInt64 if retention does
-	// not wait for it. It is called only for topics with a table.
+	// TableNeeds returns the first offset that a topic's managed table may still need, or math.MaxInt64 if retention and
+	// compaction do not wait for it. It is called only for topics with a table.
 	TableNeeds func(context.Context, kafka.TopicIDPartition) int64
 	Now        func() time.Time
 	// MayCompact returns the offset, at most end, up to which the continuous backup allows a local log to be compacted.
@@ -49,6 +51,7 @@ type Partitions struct {
 
 	outlines outlines
 	kept     sync.Map // maps a kafka.TopicIDPartition to the bytes that the last retention run kept for its table
+	held     sync.Map // maps a heldCopy to the bytes that its table lacked when the cleaner last looked
 }
 
 // WithRemote returns this broker's partitions that are tiered or still have remote segments, except attached ones.
@@ -94,7 +97,7 @@ func (p *Partitions) Copies(tp kafka.TopicPartition) []compaction.Log {
 		return nil
 	}
 	tier := p.tierOf(partition)
-	local := &compactedLog{Log: log, partition: partition, remoteCleaned: remoteCleaned(log, tier)}
+	local := &compactedLog{Log: log, partition: partition, all: p, remoteCleaned: remoteCleaned(log, tier)}
 	local.start = log.LocalLogStartOffset()
 	local.deferred, local.mayCompact = p.cleanerWaits(partition), p.MayCompact
 	if tier != nil {
@@ -108,7 +111,7 @@ func (p *Partitions) Copies(tp kafka.TopicPartition) []compaction.Log {
 		return []compaction.Log{local}
 	}
 	return []compaction.Log{local, &compactedTier{
-		Log: remote, local: log, partition: partition, cleaned: local.remoteCleaned, deferred: local.deferred,
+		Log: remote, local: log, partition: partition, all: p, cleaned: local.remoteCleaned, deferred: local.deferred,
 	}}
 }
 

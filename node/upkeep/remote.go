@@ -13,6 +13,7 @@ type compactedTier struct {
 	*rewrite.Log
 	local     *storage.Log
 	partition *replica.Partition
+	all       *Partitions
 	cleaned   storage.Cleaned
 	deferred  bool
 }
@@ -43,6 +44,7 @@ func (l *compactedTier) State() (compaction.LogState, error) {
 		state.Segments = append(state.Segments, compaction.Segment{
 			BaseOffset: entry.BaseOffset, EndOffset: entry.EndOffset, Size: entry.DataBytes,
 			IndexBytes: int64(entry.TailBytes), FirstTimestamp: first, LastTimestamp: last,
+			LastAppendedAt: entry.LastAppendedAt,
 		})
 		state.LastStable = entry.EndOffset
 	}
@@ -52,6 +54,7 @@ func (l *compactedTier) State() (compaction.LogState, error) {
 	state.Segments = append(state.Segments, compaction.Segment{
 		BaseOffset: state.LastStable, EndOffset: l.local.EndOffset(), FirstTimestamp: -1, LastTimestamp: -1,
 	})
+	l.all.holdForTable(l.partition, storage.RemoteCopy, &state)
 	return state, nil
 }
 

@@ -170,6 +170,11 @@ func (e *Export) write(ctx context.Context, plan *Plan, jobs int) (Totals, error
 	if err := e.checkRead(ctx, plan, totals, err); err != nil {
 		return Totals{}, err
 	}
+	if len(totals.Absent) > 0 && e.Erased != nil {
+		if plan.Table.compacted, err = e.countCompacted(ctx, plan, totals.Absent); err != nil {
+			return Totals{}, err
+		}
+	}
 	return e.Destination().Commit(ctx, plan)
 }
 

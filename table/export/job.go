@@ -128,6 +128,7 @@ func (j *job) addBatch(batch record.Batch, wanted Range) error {
 		if r.Offset = it.Offset(); r.Offset < wanted.From || r.Offset >= wanted.To {
 			continue
 		}
+		j.made.records++
 		if !j.plan.Layout.Window.Contains(it.Timestamp()) {
 			continue
 		}

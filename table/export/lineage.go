@@ -250,10 +250,10 @@ func (e *Export) verify(ctx context.Context, plan *Plan, failure error) error {
 // readIntact reads a range and returns its gaps. For plain files, it stops at the offset, if any, at which the log has
 // diverged since the plan was made. The rest counts as a gap, and the next plan exports the new records at those
 // offsets.
-func (w *writing) readIntact(ctx context.Context, at Range, visit func(record.Batch, Range) error) ([]Range, error) {
-	r, history := at, w.plan.Epochs[w.plan.TopicID][at.Partition]
+func (w *writing) readIntact(ctx context.Context, at Reading, visit func(record.Batch, Range) error) ([]Range, error) {
+	r, history := at.Range, w.plan.Epochs[w.plan.TopicID][at.Partition]
 	if w.plan.Table != nil || len(history) == 0 {
-		return readPastGaps(ctx, w.Source, Reading{Range: r}, visit)
+		return readPastGaps(ctx, w.Source, at, visit)
 	}
 	if end, known := w.intact[r.Partition]; known {
 		r.To = min(max(end, r.From), r.To)

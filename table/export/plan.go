@@ -187,6 +187,10 @@ type Totals struct {
 	// Gaps are the offset ranges whose records may be missing from the destination: they were deleted or lost before they
 	// were read, were left unfinished at GiveUp, or, for upserts, may have held tombstones that compaction removed.
 	Gaps []Range `json:"gaps"`
+	// Absent counts, by partition, the offsets outside Gaps for which the log had nothing. It is set only with
+	// Export.Erased. Compacted is the number of those that a commit has counted as missed.
+	Absent    map[int32]int64 `json:"absent,omitempty"`
+	Compacted int64           `json:"-"`
 	// Removed is the number of table rows that upserts have replaced or deleted.
 	Removed int64 `json:"removed,omitempty"`
 	// Misfits counts the values that are only in the column "other" and, for upserts, the placeholders and unapplied
@@ -198,6 +202,13 @@ type Totals struct {
 func (t *Totals) Add(more Totals) {
 	t.Rows, t.Files, t.Bytes, t.Dead = t.Rows+more.Rows, t.Files+more.Files, t.Bytes+more.Bytes, t.Dead+more.Dead
 	t.Gaps, t.Removed = append(t.Gaps, more.Gaps...), t.Removed+more.Removed
+	t.Compacted += more.Compacted
+	for partition, offsets := range more.Absent {
+		if t.Absent == nil {
+			t.Absent = map[int32]int64{}
+		}
+		t.Absent[partition] += offsets
+	}
 	for _, misfit := range more.Misfits {
 		t.Misfits = columns.AddMisfit(t.Misfits, misfit)
 	}

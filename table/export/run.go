@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/sync/semaphore"
@@ -29,7 +30,13 @@ type Export struct {
 	// Kept returns the hidden records that stay until the table has them. A run never commits a gap in them. It is nil
 	// unless the cluster manages the table.
 	Kept func(context.Context) ([]Range, error)
-	// Compaction reads the topic's current compaction settings. Only upserts require it.
+	// Erased returns how many records erasures may have removed from a partition, at or above an offset. If it is set, an
+	// append table counts the records that compaction removed before the export. It is nil unless the cluster manages the
+	// table.
+	Erased func(ctx context.Context, partition int32, from int64) (int64, error)
+	// TombstonesKeptSince, unless it is zero, is the time since which compaction has waited for the table.
+	TombstonesKeptSince time.Time
+	// Compaction reads the topic's current compaction settings. Only upserts and Erased require it.
 	Compaction func(context.Context) (Compaction, error)
 	// Schemas opens the schema registry. It is required only if Layout.Schema is SchemaRegistry, or for Layout.Where.
 	Schemas func(context.Context, Layout) (schema.Source, error)
@@ -149,8 +156,9 @@ func (w *writing) finish(ctx context.Context, r Range) (Totals, error) {
 		w.Progress.Planned.Add(-r.Bytes)
 		return before.Totals, nil
 	}
+	var omitted atomic.Int64
 	read, err := w.readAhead(r, func(visit func(record.Batch, Range) error) ([]Range, error) {
-		return w.readIntact(ctx, r, visit)
+		return w.readIntact(ctx, Reading{Range: r, Omitted: &omitted}, visit)
 	})
 	if err != nil {
 		return Totals{}, err
@@ -162,6 +170,7 @@ func (w *writing) finish(ctx context.Context, r Range) (Totals, error) {
 	if err != nil {
 		return Totals{}, err
 	}
+	w.noteAbsent(&made, r, omitted.Load())
 	for key, size := range made.Sizes {
 		if !strings.HasPrefix(key, DeadLetterPrefix) {
 			made.Bytes += size

@@ -55,6 +55,7 @@ func (e *Export) readAhead(r Range, read rangeReader) (rangeReader, error) {
 // output is the result of writing one range.
 type output struct {
 	receipt
+	records   int64      // the number of records that were read, whether they were selected or not
 	held      []heldFile // small files that stay in memory until flush uploads them
 	heldBytes int64
 }

@@ -68,7 +68,8 @@ type TablePlan struct {
 	// SpecID is the partition spec of the plan's files.
 	SpecID int `json:"spec_id,omitempty"`
 
-	awaitsPartitions bool // true if Layout.PartitionBy has not been applied to the table yet
+	awaitsPartitions bool  // true if Layout.PartitionBy has not been applied to the table yet
+	compacted        int64 // the number of the plan's offsets that compaction removed before they were read
 }
 
 // IsOwn reports whether an export has written to a table.

@@ -69,12 +69,13 @@ func (t *Table) commit(ctx context.Context, plan *Plan, files filesFunc) (Totals
 		if err != nil {
 			return nil, err
 		}
+		counted.Compacted = plan.Table.compacted
 		totals = &counted
 		plan.describe(change, table, counted)
 		if err := plan.describeRecreation(change, table); err != nil {
 			return nil, err
 		}
-		addMisfits(change, table, slices.Concat(counted.Misfits, t.gapMisfits(counted.Gaps)))
+		addMisfits(change, table, slices.Concat(counted.Misfits, t.gapMisfits(counted)))
 		moveStart(change, table, counted.Gaps)
 		if len(plan.Table.Diverged) > 0 {
 			change.Properties[keyLostEnd] = lostEnds(table, plan.Table.Diverged).String()

@@ -45,14 +45,14 @@ func isMark(m columns.Misfit) bool {
 	return m.Kind != "" && m.Kind != columns.Rekeyed && m.Kind != columns.Gap
 }
 
-// gapMisfits returns the misfit that counts the offsets in gaps, or nil if there are none or the table does not count
-// them.
-func (t *Table) gapMisfits(gaps []Range) []columns.Misfit {
-	if !t.CountsGaps || len(gaps) == 0 {
+// gapMisfits returns the misfit that counts the offsets that a commit has missed, or nil if there are none or the table
+// does not count them.
+func (t *Table) gapMisfits(totals Totals) []columns.Misfit {
+	if !t.CountsGaps || len(totals.Gaps) == 0 && totals.Compacted == 0 {
 		return nil
 	}
-	m := columns.Misfit{Kind: columns.Gap, Advice: "to fill a gap, produce its records again"}
-	for _, gap := range gaps {
+	m := columns.Misfit{Kind: columns.Gap, Values: totals.Compacted, Advice: "to fill a gap, produce its records again"}
+	for _, gap := range totals.Gaps {
 		m.Values += gap.To - gap.From
 	}
 	return []columns.Misfit{m}

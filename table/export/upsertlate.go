@@ -54,7 +54,7 @@ func (u *upsertJob) checkCompaction(ctx context.Context, current time.Time) erro
 		}
 		u.changes.Compacted(ends)
 	}
-	if !policy.Compacts || time.Since(current) < policy.DeleteRetention {
+	if !policy.Compacts || u.unprotectedUntil().Sub(current) < policy.DeleteRetention {
 		return nil
 	}
 	const late = "the table was last current more than delete.retention.ms ago, so compaction may have removed tombstones"
@@ -73,6 +73,16 @@ func (u *upsertJob) checkCompaction(ctx context.Context, current time.Time) erro
 		u.totals.Gaps = append(u.totals.Gaps, u.sparse...)
 	}
 	return nil
+}
+
+// unprotectedUntil returns the last time at which compaction may have removed a tombstone that the plan needs. It does
+// not wait for records that the table has had before a rollback, or whose offsets it has had before a loss.
+func (u *upsertJob) unprotectedUntil() time.Time {
+	rolledBack := u.Table.loaded.Properties[keyPlan] != u.plan.Table.Previous
+	if u.TombstonesKeptSince.IsZero() || rolledBack || len(u.plan.Table.Diverged) > 0 {
+		return time.Now()
+	}
+	return u.TombstonesKeptSince
 }
 
 // checkKeptRows warns about rows that remain in the table although their keys may have been deleted. It returns any

@@ -59,10 +59,10 @@ func (b *Brokers) read(ctx context.Context, r Reading, visit func(record.Batch) 
 		return nil
 	}
 	if r.Glance {
-		return b.fetchAll(ctx, r.Range, glanceBytes, visitAll)
+		return b.fetchAll(ctx, r, glanceBytes, visitAll)
 	}
 	var visiting errgroup.Group
-	err := b.fetchAll(ctx, r.Range, requestBytes, func(batches []record.Batch) error {
+	err := b.fetchAll(ctx, r, requestBytes, func(batches []record.Batch) error {
 		if err := visiting.Wait(); err != nil {
 			return err
 		}
@@ -72,7 +72,7 @@ func (b *Brokers) read(ctx context.Context, r Reading, visit func(record.Batch) 
 	return cmp.Or(visiting.Wait(), err) // prefer visit's error, because the caller would continue past a GapError
 }
 
-func (b *Brokers) fetchAll(ctx context.Context, r Range, maxBytes int32, take func([]record.Batch) error) error {
+func (b *Brokers) fetchAll(ctx context.Context, r Reading, maxBytes int32, take func([]record.Batch) error) error {
 	for age, moved := leaderAge, time.Now(); r.From < r.To; {
 		batches, next, err := b.fetch(ctx, r, maxBytes, age)
 		if err == nil {
@@ -108,7 +108,7 @@ func isFinal(err error) bool {
 }
 
 // fetch sends one Fetch request. On success, next is greater than r.From.
-func (b *Brokers) fetch(ctx context.Context, r Range, maxBytes int32, age time.Duration) (
+func (b *Brokers) fetch(ctx context.Context, r Reading, maxBytes int32, age time.Duration) (
 	batches []record.Batch, next int64, err error,
 ) {
 	leader, err := b.leader(ctx, r.Partition, age)
@@ -133,7 +133,7 @@ func (b *Brokers) fetch(ctx context.Context, r Range, maxBytes int32, age time.D
 	}
 	answer := &response.Topics[0].Partitions[0]
 	if answer.ErrorCode == kerr.OffsetOutOfRange.Code {
-		return nil, 0, b.outOfRange(ctx, r)
+		return nil, 0, b.outOfRange(ctx, r.Range)
 	}
 	if err := kerr.ErrorForCode(answer.ErrorCode); err != nil {
 		return nil, 0, err

@@ -12,7 +12,7 @@ import (
 
 // committed returns the batches of a fetch response that overlap r, without transaction markers and aborted batches,
 // and the offset to fetch next.
-func committed(answer *kmsg.FetchResponseTopicPartition, r Range) (
+func committed(answer *kmsg.FetchResponseTopicPartition, r Reading) (
 	batches []record.Batch, next int64, err error,
 ) {
 	aborted := make([]record.AbortedTransaction, len(answer.AbortedTransactions))
@@ -24,7 +24,7 @@ func committed(answer *kmsg.FetchResponseTopicPartition, r Range) (
 	next = r.From
 	for data := answer.RecordBatches; len(data) >= record.PrefixSize && next < r.To; {
 		if data[record.PrefixSize-1] < record.Magic {
-			return converted(answer, r)
+			return converted(answer, r.Range)
 		}
 		var batch record.Batch
 		if batch, data, err = record.Next(data); errors.Is(err, record.ErrShort) {
@@ -36,7 +36,9 @@ func committed(answer *kmsg.FetchResponseTopicPartition, r Range) (
 		if err != nil {
 			return nil, 0, err
 		}
-		if filter.Visible(batch) && batch.Count() > 0 && batch.NextOffset() > next && batch.BaseOffset() < r.To {
+		if !filter.Visible(batch) {
+			r.omit(min(batch.NextOffset(), r.To) - max(batch.BaseOffset(), next))
+		} else if batch.Count() > 0 && batch.NextOffset() > next && batch.BaseOffset() < r.To {
 			batches = append(batches, batch)
 		}
 		next = max(next, batch.NextOffset())

@@ -3,6 +3,7 @@ package source
 import (
 	"context"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/firnlog/firn/broker/record"
@@ -45,6 +46,15 @@ type Log interface {
 type Reading struct {
 	Range
 	Glance bool // only the first records are needed, so do not read ahead
+	// Omitted, if not nil, counts the offsets that Read leaves out on purpose: markers, aborted records and skipped
+	// batches. Any other offset without a record is missing from the log. It must be nil for a glance.
+	Omitted *atomic.Int64
+}
+
+func (r Reading) omit(offsets int64) {
+	if r.Omitted != nil && offsets > 0 {
+		r.Omitted.Add(offsets)
+	}
 }
 
 // GapError reports deleted offsets. Everything before From was read, and the log continues at To.

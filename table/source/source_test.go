@@ -9,6 +9,7 @@ import (
 	"hash/crc32"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -47,12 +48,16 @@ func TestAFetchGivesCommittedBatchesAndPassesMarkers(t *testing.T) {
 		RecordBatches: slices.Concat(batchAt(1, 1), batchAt(2, 2), marker(3, record.Abort), batchAt(4, 1), marker(5, record.Commit),
 			batchAt(6, 1), marker(7, record.Abort), batchAt(8, -1)[:40]),
 	}
-	batches, next, err := committed(answer, Range{From: 1, To: 9})
+	var omitted atomic.Int64
+	batches, next, err := committed(answer, Reading{Range: Range{From: 1, To: 9}, Omitted: &omitted})
+	if omitted.Load() != 5 {
+		t.Errorf("%d offsets are omitted, want 2 aborted records and 3 markers", omitted.Load())
+	}
 	if err != nil || next != 8 || len(batches) != 2 || batches[0].BaseOffset() != 2 || batches[1].BaseOffset() != 4 {
 		t.Errorf("%v, %d, %v", batches, next, err)
 	}
 	answer.RecordBatches[record.HeaderSize]++
-	if _, _, err := committed(answer, Range{From: 1, To: 9}); !isFinal(err) {
+	if _, _, err := committed(answer, Reading{Range: Range{From: 1, To: 9}}); !isFinal(err) {
 		t.Errorf("a damaged batch: %v", err)
 	}
 }
@@ -61,7 +66,7 @@ func TestMessagesOfOldFormatsAreRead(t *testing.T) {
 	old := (&kmsg.MessageV0{Offset: 3, Value: []byte("old")}).AppendTo(nil)
 	binary.BigEndian.PutUint32(old[8:], uint32(len(old)-12))
 	binary.BigEndian.PutUint32(old[12:], crc32.ChecksumIEEE(old[16:]))
-	batches, next, err := committed(&kmsg.FetchResponseTopicPartition{RecordBatches: append(old, batchAt(4, -1)...)}, Range{From: 3, To: 9})
+	batches, next, err := committed(&kmsg.FetchResponseTopicPartition{RecordBatches: append(old, batchAt(4, -1)...)}, Reading{Range: Range{From: 3, To: 9}})
 	if err != nil || next != 5 || len(batches) != 2 || batches[0].MaxTimestamp() != -1 || !bytes.Contains(batches[0], []byte("old")) {
 		t.Errorf("%v, %d, %v", batches, next, err)
 	}

@@ -158,11 +158,13 @@ func (t *Topic) Read(ctx context.Context, wanted Reading, visit func(record.Batc
 	}
 	r := &reading{Reading: wanted, visit: visit}
 	for from, to := range skips.Rest(wanted.From, wanted.To) {
+		r.omit(from - r.From)
 		r.From, r.To = max(r.From, from), to // the last batch may have reached into this range
 		if err := t.read(ctx, r); err != nil {
 			return err
 		}
 	}
+	r.omit(wanted.To - r.From)
 	return nil
 }
 
@@ -183,12 +185,20 @@ func (t *Topic) read(ctx context.Context, r *reading) (err error) {
 	return err
 }
 
-func (t *Topic) fromBucket(ctx context.Context, h *history, r *reading, to int64) error {
-	read := h.whole.Batches
+// read visits the batches of r below to.
+func (h *history) read(ctx context.Context, r Reading, to int64, visit func(record.Batch) error) error {
+	wanted := bulk.Range{Partition: r.Partition, From: r.From, To: to}
 	if r.Glance {
-		read = h.glances.FirstBatches
+		return h.glances.FirstBatches(ctx, wanted, visit)
 	}
-	err := read(ctx, bulk.Range{Partition: r.Partition, From: r.From, To: to}, t.deliver(ctx, r, &t.BucketBytes))
+	return h.whole.Chunks(ctx, wanted, func(chunk *bulk.Chunk) error {
+		r.omit(chunk.Filtered)
+		return chunk.EachBatch(visit)
+	})
+}
+
+func (t *Topic) fromBucket(ctx context.Context, h *history, r *reading, to int64) error {
+	err := h.read(ctx, r.Reading, to, t.deliver(ctx, r, &t.BucketBytes))
 	var gone *bulk.GoneError
 	switch {
 	case err == nil:

@@ -31,22 +31,25 @@ func (r *Reader) Extents(ctx context.Context, wanted Range) iter.Seq2[Extent, er
 	}
 }
 
-// Batches calls visit for each batch in the range, in order. It reads ahead like Read, but has no concurrent decode
-// step. A batch is valid only until visit returns.
-func (r *Reader) Batches(ctx context.Context, wanted Range, visit func(record.Batch) error) error {
+// Chunks calls visit for each chunk of the range, in order. It reads ahead like Read, but has no concurrent decode
+// step. A chunk is valid only until visit returns.
+func (r *Reader) Chunks(ctx context.Context, wanted Range, visit func(*Chunk) error) error {
 	room := newRoom(r.memoryBytes, 0)
 	for p, err := range r.verified(ctx, []Range{wanted}, room) {
 		if err != nil {
 			return err
 		}
-		for _, batch := range p.chunk.Batches {
-			if err := visit(batch); err != nil {
-				return err
-			}
+		if err := visit(p.chunk); err != nil {
+			return err
 		}
 		room.leave(p)
 	}
 	return ctx.Err()
+}
+
+// Batches is like Chunks, but calls visit for each batch.
+func (r *Reader) Batches(ctx context.Context, wanted Range, visit func(record.Batch) error) error {
+	return r.Chunks(ctx, wanted, func(chunk *Chunk) error { return chunk.EachBatch(visit) })
 }
 
 // FirstBatches is like Batches but does not read ahead. It suits callers that are likely to stop early.
@@ -59,10 +62,8 @@ func (r *Reader) FirstBatches(ctx context.Context, wanted Range, visit func(reco
 		if err != nil {
 			return err
 		}
-		for _, batch := range chunk.Batches {
-			if err := visit(batch); err != nil {
-				return err
-			}
+		if err := chunk.EachBatch(visit); err != nil {
+			return err
 		}
 	}
 	return nil

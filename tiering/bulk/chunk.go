@@ -13,6 +13,8 @@ type Chunk struct {
 	// Batches holds, in order, the batches that overlap [Split.From, Split.To) and pass the reader's filters. They
 	// may contain records outside that range: see Wants.
 	Batches []record.Batch
+	// Filtered is the number of offsets in that range whose batches the reader's filters have left out.
+	Filtered int64
 	// Next is the offset at which the log continues after the split.
 	Next int64
 	// Decoded is the memory, in bytes, that the decoded value uses in addition to the chunk. Read's decode callback may
@@ -27,6 +29,16 @@ type Chunk struct {
 
 // Wants reports whether an offset is within the split's range.
 func (c *Chunk) Wants(offset int64) bool { return offset >= c.Split.From && offset < c.Split.To }
+
+// EachBatch calls visit for each batch, until it fails.
+func (c *Chunk) EachBatch(visit func(record.Batch) error) error {
+	for _, batch := range c.Batches {
+		if err := visit(batch); err != nil {
+			return err
+		}
+	}
+	return nil
+}
 
 // parse divides the data of a split into batches, and returns a Chunk with the batches that overlap the split's offset
 // range and pass the reader's filters.
@@ -45,8 +57,12 @@ func (r *Reader) parse(split Split, tail *segment.Tail, data []byte) (*Chunk, er
 		if err != nil {
 			return nil, &segment.CorruptError{Position: position, Err: err}
 		}
-		if batch.NextOffset() > split.From && batch.BaseOffset() < split.To && r.includesBatch(batch, aborted) {
+		switch {
+		case batch.NextOffset() <= split.From || batch.BaseOffset() >= split.To:
+		case r.includesBatch(batch, aborted):
 			chunk.Batches = append(chunk.Batches, batch)
+		default:
+			chunk.Filtered += min(batch.NextOffset(), split.To) - max(batch.BaseOffset(), split.From)
 		}
 		position, next, data = position+int64(len(batch)), batch.NextOffset(), rest
 	}

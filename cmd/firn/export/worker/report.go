@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/firnlog/firn/cluster/tables"
+	"github.com/firnlog/firn/internal/human"
 	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/internal/tableoption"
 	"github.com/firnlog/firn/table/export"
@@ -17,6 +18,7 @@ import (
 // to the node's log.
 func (t *table) report(ctx context.Context, result export.Result, failure error) tables.Report {
 	report := tables.Report{Job: t.job.ID, Rows: result.Rows, DeadLetters: result.Dead, Missed: countOffsets(result.Gaps)}
+	report.Missed += result.Compacted
 	if report.Complete = !result.AsOf.IsZero(); report.Complete {
 		report.Age = time.Since(result.AsOf)
 	}
@@ -42,6 +44,9 @@ func (t *table) report(ctx context.Context, result export.Result, failure error)
 	}
 	for _, gap := range result.Gaps {
 		t.note(ctx, true, "%s were deleted before they were exported", gap)
+	}
+	if result.Compacted > 0 {
+		t.note(ctx, true, "compaction removed %s before the export", human.Count(result.Compacted, "offset"))
 	}
 	for _, lost := range result.Diverged {
 		t.note(ctx, true, "the log has lost %s; the table keeps their rows, and gets all new records", lost)

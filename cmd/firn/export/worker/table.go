@@ -7,6 +7,7 @@ import (
 	"net/url"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
@@ -26,6 +27,8 @@ const overlap = 32
 type table struct {
 	*worker
 	job tables.Job
+	// tombstonesKeptSince is when the job started, if its Table.KeepsTombstones is set. Any change of that ends the job.
+	tombstonesKeptSince time.Time
 
 	to          string
 	handle      *catalog.Handle // nil while the table is not open
@@ -82,6 +85,11 @@ func (t *table) kept(ctx context.Context) (ranges []export.Range, _ error) {
 	return ranges, err
 }
 
+// erased implements export.Export.Erased.
+func (t *table) erased(ctx context.Context, partition int32, from int64) (int64, error) {
+	return tables.RemovedCall.Call(ctx, t.node, tables.RemovedFrom{Job: t.job.ID, Partition: partition, Offset: from})
+}
+
 func (t *table) note(ctx context.Context, warning bool, format string, args ...any) {
 	note := tables.Note{Job: t.job.ID, Text: inSettings(fmt.Sprintf(format, args...)), Warning: warning}
 	_, _ = tables.NoteCall.Call(ctx, t.node, note) // logging is best effort
@@ -121,6 +129,7 @@ func (t *table) run(ctx context.Context) (result export.Result, err error) {
 		Runner: t.Runner, IsDead: t.IsDead, FS: scratchFS{t.FS, config.Scratch, config.LeaveBytes}, Scratch: config.Scratch,
 		Note: func(format string, args ...any) { t.note(ctx, false, format, args...) }, Overlap: overlap,
 		Warn: func(format string, args ...any) { t.note(ctx, true, format, args...) }, Kept: t.kept,
+		Erased: t.erased, TombstonesKeptSince: t.tombstonesKeptSince,
 	}
 	request := export.Request{
 		To: t.to, Topic: spec.Topic, TopicID: spec.TopicID, Partitions: len(found[spec.Topic].Partitions), Jobs: config.Jobs,

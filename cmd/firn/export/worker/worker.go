@@ -75,6 +75,9 @@ func (w *worker) keep(ctx context.Context, job tables.Job) (struct{}, error) {
 	}
 	backoff := retry.Backoff{Min: retryMin, Max: retryMax}
 	t := &table{worker: w, job: job, erasing: erasing{backoff: backoff}}
+	if job.Table.KeepsTombstones {
+		t.tombstonesKeptSince = time.Now()
+	}
 	defer t.close()
 	for {
 		started := time.Now()
