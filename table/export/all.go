@@ -96,6 +96,7 @@ func (e *Export) All(ctx context.Context, topic Topic, request Request) (result 
 			return result, err
 		}
 		if err = e.repair(ctx, &result); result.Commits > 0 {
+			e.reportColdClass(ctx)
 			return result, errors.Join(err, e.Maintain(ctx, result.Layout))
 		}
 		return result, errors.Join(err, e.maintainIdle(ctx, result.Layout))

@@ -47,7 +47,8 @@ type Table struct {
 	maintained time.Time // when maintenance last started
 	newDay     bool      // true if a commit since the last maintenance was the first of its day
 
-	ignored []string // the unsupported properties in the last warning
+	ignored    []string // the unsupported properties in the last warning
+	classKnown bool     // true once reportColdClass has seen the storage class of the table's files
 
 	converted int64      // the id of a snapshot that convertRolledBack need not check again
 	repaired  repairMark // the table's state after the last repair
