@@ -25,7 +25,8 @@ func compactCommand() *cobra.Command {
 		Short: "Compact a topic now and wait for the result",
 		Long: "Compact a topic now: roll the active segment and keep only the last record of each key. This ignores\n" +
 			"min.cleanable.dirty.ratio, but respects min.compaction.lag.ms and delete.retention.ms. It also\n" +
-			"retries partitions that were marked uncleanable.\n\n" +
+			"retries partitions that were marked uncleanable. If the topic has a managed append table, it waits\n" +
+			"for the next export, and fails if the table still lacks records.\n\n" +
 			"In a cluster, every partition needs a leader, and all live replicas are compacted. Only the leader\n" +
 			"compacts remote segments. The table shows the leaders' figures.",
 		Args: cli.Takes(cobra.ExactArgs(1)),
