@@ -37,6 +37,8 @@ type lossHistory struct {
 	comeback   *comeback // nil unless the only replica has lost its disk
 	converted  int64     // the offsets that the coming election has from the backup; markers end them, at lost offsets
 
+	convertedIn kafka.LeaderEpoch // as in loss, for the coming election
+
 	undeletedUntil time.Time // DeleteRecords requests before this time may have been undone
 }
 
@@ -213,7 +215,7 @@ func (h *history) permitLoss(exemption string, from int64, epoch kafka.LeaderEpo
 	if tier := h.spec.Tier; tier != nil {
 		from = max(from, tier.End-h.converted)
 	}
-	h.addLoss(&loss{from: from, epoch: epoch})
+	h.addLoss(&loss{from: from, epoch: epoch, convertedIn: h.convertedIn})
 }
 
 // noteCorruption tells the model that the files of a replica, named as its directory, are damaged.
@@ -254,6 +256,7 @@ func (h *history) followLeadership(before *image.Partition) {
 	maps.DeleteFunc(h.intact, func(id kafka.BrokerID, _ int64) bool { return !h.keepsLog(id) })
 	if before.Leader == kafka.NoBroker && len(before.Replicas) > 0 && spec.Tier != nil && h.awaitsBackup() {
 		h.converted += max(spec.Tier.End-tierEnd(before), 0)
+		h.convertedIn = before.Epoch
 	}
 	if leader := spec.Leader; leader != kafka.NoBroker && spec.Epoch > before.Epoch && len(before.Replicas) > 0 {
 		clean := before.CountsOn(leader) && !slices.Contains(before.Restarted, leader) && h.damaged[leader] == nil &&
@@ -265,7 +268,7 @@ func (h *history) followLeadership(before *image.Partition) {
 	}
 	if spec.Leader != kafka.NoBroker && (spec.Epoch != before.Epoch || len(before.Replicas) == 0) {
 		h.followElection()
-		h.converted = 0
+		h.converted, h.convertedIn = 0, 0
 	}
 	h.followRemoval(before)
 	for id, d := range h.damaged {

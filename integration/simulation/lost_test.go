@@ -29,6 +29,9 @@ type loss struct {
 	epoch    kafka.LeaderEpoch // the last one before the loss
 	next     kafka.LeaderEpoch // the first later one with a leader; 0 until then
 	measured bool              // the log of that leader has been seen, or cannot be trusted
+	// convertedIn is the leader epoch without a leader in which the election has converted the backup, or 0. Only its
+	// markers have that epoch, and they have the offsets of lost records.
+	convertedIn kafka.LeaderEpoch
 
 	ends      []timedOffset // of the log before the loss
 	permitted time.Time
@@ -234,7 +237,9 @@ func (h *history) measure(elected kafka.LeaderEpoch, starts epochs.History) {
 	for _, l := range h.losses {
 		if !l.measured && l.next == elected {
 			// An earlier leader may have followed the loss unseen: that of the last upload of a deleted topic.
-			first := slices.IndexFunc(starts, func(e epochs.Start) bool { return e.Epoch > l.epoch })
+			first := slices.IndexFunc(starts, func(e epochs.Start) bool {
+				return e.Epoch > l.epoch || l.convertedIn > 0 && e.Epoch == l.convertedIn
+			})
 			l.from, l.measured = max(l.from, min(lacks, starts[first].StartOffset)), true
 		}
 	}
