@@ -67,6 +67,8 @@ type LogState struct {
 	// state) are cleaned, or math.MaxInt64 if there are none. Tombstones above it are kept, because another copy could
 	// bring the deleted record back.
 	CleanedElsewhere int64
+	// Partial is set if the log has earlier records that only another copy holds.
+	Partial bool
 	// Replicated is set if other replicas may build their producer state from the batches of this copy.
 	Replicated bool
 	// Awaited is set if some sealed segments cannot be cleaned until they are uploaded, replicated or backed up. A pass

@@ -54,6 +54,7 @@ func (p *pass) rewrite(ctx context.Context) error {
 		horizon:      later(p.opts.Now, p.state.Settings.DeleteRetentionMs),
 		left:         storage.Leftovers{FirstDue: math.MaxInt64, LastDue: math.MaxInt64, Held: math.MaxInt64},
 	}
+	p.writing.transactions.partial = p.state.Partial
 	defer p.readAhead(end)()
 	for _, segments := range groups {
 		if err := p.rewriteGroup(ctx, segments); err != nil {

@@ -12,6 +12,8 @@ type transactions struct {
 	aborting map[int64]*abortedTransaction // the aborted transactions in progress, by producer id
 	// Ids of the producers with non-aborted transactional batches since their last marker.
 	committed map[int64]struct{}
+	partial   bool           // see LogState.Partial
+	ended     map[int64]bool // the producers whose first marker has been read, if partial is set
 }
 
 type abortedTransaction struct {
@@ -22,7 +24,9 @@ type abortedTransaction struct {
 // newTransactions returns a tracker for reading a log from startOffset. It ignores the aborted transactions that ended
 // before that offset.
 func newTransactions(aborted []storage.AbortedTransaction, startOffset int64) *transactions {
-	t := &transactions{aborting: map[int64]*abortedTransaction{}, committed: map[int64]struct{}{}}
+	t := &transactions{
+		aborting: map[int64]*abortedTransaction{}, committed: map[int64]struct{}{}, ended: map[int64]bool{},
+	}
 	for _, a := range aborted {
 		if a.LastOffset >= startOffset {
 			t.aborted = append(t.aborted, a)
@@ -79,6 +83,7 @@ func (t *transactions) control(b record.Batch) (marker, error) {
 	if err != nil {
 		return marker{}, err
 	}
+	begunElsewhere := t.end(b.ProducerID())
 	switch kind {
 	case record.Abort:
 		aborting, ok := t.aborting[b.ProducerID()]
@@ -87,13 +92,23 @@ func (t *transactions) control(b record.Batch) (marker, error) {
 		delete(t.aborting, b.ProducerID())
 		delete(t.committed, b.ProducerID())
 		if !ok || !aborting.hasRecords {
-			return marker{idle: !committed}, nil
+			return marker{idle: !committed && !begunElsewhere}, nil
 		}
 		return marker{aborted: &aborting.AbortedTransaction}, nil
 	case record.Commit:
 		_, ok := t.committed[b.ProducerID()]
 		delete(t.committed, b.ProducerID())
-		return marker{idle: !ok}, nil
+		return marker{idle: !ok && !begunElsewhere}, nil
 	}
 	return marker{}, nil
+}
+
+// end notes a producer's marker, and reports whether its transaction may have records that only another copy holds. A
+// reader that continues from that copy needs the marker. Only each producer's first marker can end such a transaction.
+func (t *transactions) end(producerID int64) (begunElsewhere bool) {
+	if !t.partial || t.ended[producerID] {
+		return false
+	}
+	t.ended[producerID] = true
+	return true
 }

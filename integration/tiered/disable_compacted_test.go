@@ -12,7 +12,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/firnlog/firn/integration/testbed"
-	"github.com/firnlog/firn/internal/defect"
 	"github.com/firnlog/firn/tiering/objectstore/objectstoretest"
 )
 
@@ -76,7 +75,7 @@ func outliveMarkers(c *testbed.Cluster) {
 	}
 }
 
-// The local cleaner takes the marker for one without records, and removes it.
+// The local cleaner finds no record of the marker's transaction.
 func TestDisableTieringKeepsACommittedTransactionOfACompactedTopic(t *testing.T) {
 	withARemoteTransaction(t, kgo.TryCommit, func(c *testbed.Cluster) {
 		outliveMarkers(c)
@@ -105,10 +104,6 @@ func TestDisableTieringKeepsATransactionOfACompactedTopicAborted(t *testing.T) {
 
 // The consumer continues at the local log start offset. A link copies what it reads.
 func TestReaderOfACompactedTopicGetsTheMarkerOfARemoteTransaction(t *testing.T) {
-	if defect.Expect(t, "the local cleaner does not know which transactions have records only in the bucket",
-		`^the transaction at offset 1 has no marker$`) {
-		return
-	}
 	withARemoteTransaction(t, kgo.TryCommit, func(c *testbed.Cluster) {
 		outliveMarkers(c)
 		open := map[int64]int64{}

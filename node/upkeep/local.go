@@ -45,6 +45,7 @@ func (l *compactedLog) State() (compaction.LogState, error) {
 	state.Replicated = state.CleanedElsewhere != math.MaxInt64 || l.partition.ExpectsReplicas()
 	segments := l.Segments()
 	if l.tiered {
+		state.Partial = l.LogStartOffset() < l.LocalLogStartOffset()
 		state.CleanedElsewhere = min(state.CleanedElsewhere, l.remoteCleaned.Offset)
 		if state.Awaited = awaitsUpload(segments, l.remoteEnd, l.NowMs()); state.Awaited {
 			state.LastStable = min(state.LastStable, l.remoteEnd)
