@@ -33,90 +33,90 @@ integration-long: ## run all long-* targets, which are too slow for CI; each tak
 long-upgrades: upgrades ## same as upgrades
 
 long-kills: build versitygw ## test three processes under kill -9 and dropped connections, ten minutes each
-	CGO_ENABLED=0 $(GO) test -tags integration -count=1 -parallel 2 -timeout 20m \
+	$(GO) test -tags integration -count=1 -parallel 2 -timeout 20m \
 	  $(call select,./integration/process,^TestReplicasLoseNothing) -args -faults-for 10m
 
 long-guards: ## send the largest accepted requests of every API, and bound their memory
-	CGO_ENABLED=0 $(GO) test -tags integration -count=1 -timeout 30m ./integration/guards -args -full-size
+	$(GO) test -tags integration -count=1 -timeout 30m ./integration/guards -args -full-size
 
 long-undo: build versitygw ## delete topics and records on three processes, and undo that under kill -9
-	CGO_ENABLED=0 $(GO) test -tags integration -count=1 -timeout 20m -v \
+	$(GO) test -tags integration -count=1 -timeout 20m -v \
 	  $(call select,./integration/process,^TestUndoBringsBack) -args -undo-rounds 6
 
 long-erasure: build versitygw ## erase keys on three processes with kill -9 in every state, and search all files for them
-	FIRN_CI=1 CGO_ENABLED=0 $(GO) test -tags integration -count=1 -timeout 20m -v \
+	FIRN_CI=1 $(GO) test -tags integration -count=1 -timeout 20m -v \
 	  $(call select,./integration/process,^TestErasureLeavesNoMarker) -args -erase-rounds 4
 
 long-replicas: build versitygw python java ## replay through three read replicas while they and their source are killed
-	FIRN_CI=1 CGO_ENABLED=0 $(GO) test -tags integration -count=1 -timeout 30m -v \
+	FIRN_CI=1 $(GO) test -tags integration -count=1 -timeout 30m -v \
 	  $(call select,./integration/clients,^TestGroupsReplayThroughReadReplicas) -args -replica-rounds 3
 
 long-replay: build versitygw python java ## replay 64 cold partitions with the Java consumer and librdkafka, from a broker and a read replica; kill firn replay into Apache Kafka, and into a Kafka Streams job (REPLAY_MB=5000)
-	FIRN_CI=1 CGO_ENABLED=0 $(GO) test -tags integration,long -count=1 -timeout 40m -v \
+	FIRN_CI=1 $(GO) test -tags integration,long -count=1 -timeout 40m -v \
 	  $(call select,./integration/clients,^TestLongReplay) -args -replay-mb $(REPLAY_MB)
 
 long-index: ## find ten records in a made-up terabyte with firn.index
-	CGO_ENABLED=0 $(GO) test -tags integration,long -count=1 -timeout 10m -v $(call select,./integration/scale,^TestLongIndex)
+	$(GO) test -tags integration,long -count=1 -timeout 10m -v $(call select,./integration/scale,^TestLongIndex)
 
 long-scale: ## count the bytes and requests of replays over a grid of partitions, consumers, paces and batch sizes
-	CGO_ENABLED=0 $(GO) test -tags integration -count=1 -timeout 30m -v ./integration/scale -args -full-grid
-	CGO_ENABLED=0 $(GO) test -tags long -count=1 -timeout 10m -v -run TestCheckOfAMillionSegments ./tiering/restore
+	$(GO) test -tags integration -count=1 -timeout 30m -v ./integration/scale -args -full-grid
+	$(GO) test -tags long -count=1 -timeout 10m -v -run TestCheckOfAMillionSegments ./tiering/restore
 
 YEARS_PARTITIONS ?= 5000
 long-years: ## compare an hour on three brokers and 5,000 partitions with a day and with seven years of history
-	CGO_ENABLED=0 $(GO) test -tags integration -count=1 -timeout 90m -v $(call select,./integration/scale,^Test(AnHour|EveryPage)) \
+	$(GO) test -tags integration -count=1 -timeout 90m -v $(call select,./integration/scale,^Test(AnHour|EveryPage)) \
 	  -args -reference-pages -reference $(YEARS_PARTITIONS)
 
 long-eviction: build versitygw ## write 5 GiB to three processes with disks of 1 GiB in memory, and replay it
-	FIRN_CI=1 CGO_ENABLED=0 $(GO) test -tags integration,long -count=1 -timeout 30m -v \
+	FIRN_CI=1 $(GO) test -tags integration,long -count=1 -timeout 30m -v \
 	  $(call select,./integration/process,^TestLongSmallDisks)
 
 long-links: build python java ## migrate from Apache Kafka: under kill -9, with SASL and ACLs, and with Kafka 2.4's API versions; leave with MirrorMaker
-	FIRN_CI=1 CGO_ENABLED=0 $(GO) test -tags integration,long -count=1 -timeout 30m -v \
+	FIRN_CI=1 $(GO) test -tags integration,long -count=1 -timeout 30m -v \
 	  $(call select,./integration/clients,^TestLongLink ^TestLongMirrorMaker) -args -link-rounds 3
 
 long-timers: ## test links and read replicas with the default intervals of background work
-	CGO_ENABLED=0 $(GO) test -tags integration -count=1 -timeout 20m ./integration/link ./integration/readreplica -args -default-timers
+	$(GO) test -tags integration -count=1 -timeout 20m ./integration/link ./integration/readreplica -args -default-timers
 
 long-disasters: build versitygw gopeers python node java iceberg spark ## restore three nodes under Kafka Streams, imports and exports; read across the gap with seven clients
-	FIRN_CI=1 CGO_ENABLED=0 $(GO) test -tags integration,long -count=1 -timeout 30m -v \
+	FIRN_CI=1 $(GO) test -tags integration,long -count=1 -timeout 30m -v \
 	  $(call select,./integration/clients,^TestLong.*(RepeatedDisasters|GapOfARestore)$$)
 
 long-backup: build versitygw java ## restore three nodes from the continuous backup under Kafka Streams, and require exact counts (FIRN_TEST_MINIO=binary)
-	FIRN_CI=1 CGO_ENABLED=0 $(GO) test -tags integration,long -count=1 -timeout 20m -v \
+	FIRN_CI=1 $(GO) test -tags integration,long -count=1 -timeout 20m -v \
 	  $(call select,./integration/clients,^TestLongCountsAreExact)
 
 long-faults: build python ## inject every fault of `make faults` and three more, twice on a broker and twice on the controller
 	FIRN_CI=1 $(FAULTS) -timeout 40m -args -rounds 2
 
 long-overload: build ## check that ten minutes of CPU overload cause no fencing and no election
-	CGO_ENABLED=0 $(GO) test -tags integration,long -count=1 -timeout 20m $(call select,./integration/process,^TestLongCPUOverload)
+	$(GO) test -tags integration,long -count=1 -timeout 20m $(call select,./integration/process,^TestLongCPUOverload)
 
 long-tables: build versitygw python iceberg kafka-lib spark iceberg-spark iceberg-servlet $(CACHE)/release/1f846b96/firn $(CACHE)/release/15841790/firn ## kill export and import fifty times each; test Spark, Iceberg's Java library, and large tables
-	FIRN_CI=1 CGO_ENABLED=0 $(GO) test -tags integration,long -count=1 -timeout 30m $(call select,./integration/tables,^TestLong) \
+	FIRN_CI=1 $(GO) test -tags integration,long -count=1 -timeout 30m $(call select,./integration/tables,^TestLong) \
 		-skip '$(LONG_UPSERTS)'
 
 LONG_UPSERTS := ^TestLong(Upserts|Debezium)
 long-iceberg-go: build ## read each kind of exported table with apache/iceberg-go
-	CGO_ENABLED=0 $(GO) -C integration/tools/iceberg test -count=1 ./...
+	$(GO) -C integration/tools/iceberg test -count=1 ./...
 
 long-upserts: build iceberg kafka-lib debezium $(CACHE)/release/1f846b96/firn ## upsert 50 million keys within 300 MB; test Debezium, with Debian's postgresql-15
-	FIRN_CI=1 CGO_ENABLED=0 $(GO) test -tags integration,long -count=1 -timeout 40m $(call select,./integration/tables,$(LONG_UPSERTS)) -v
+	FIRN_CI=1 $(GO) test -tags integration,long -count=1 -timeout 40m $(call select,./integration/tables,$(LONG_UPSERTS)) -v
 
 long-packaging: ## run test-chart and test-packages
 	$(MAKE) test-chart test-packages
 
 long-clouds: build iceberg emulators ## test Azure Blob Storage and Google Cloud Storage on their emulators
-	FIRN_CI=1 CGO_ENABLED=0 $(GO) test -tags integration,long -count=1 -timeout 30m $(call select,./integration/process,^TestLongClouds)
+	FIRN_CI=1 $(GO) test -tags integration,long -count=1 -timeout 30m $(call select,./integration/process,^TestLongClouds)
 
 long-configs: kafka-lib ## check that Apache Kafka advertises the same listeners with other projects' configurations; needs root
-	FIRN_CI=1 CGO_ENABLED=0 $(GO) test -tags integration,long -count=1 -timeout 30m $(call select,./integration/compose,^TestLong)
+	FIRN_CI=1 $(GO) test -tags integration,long -count=1 -timeout 30m $(call select,./integration/compose,^TestLong)
 
 # The image builds have no network. They find their modules and compiled packages in this machine's caches.
 long-containers: build versitygw iceberg $(CACHE)/containers/.installed $(CACHE)/testcontainers/.installed ## test the image, Compose, the quickstart and Testcontainers; needs root, Debian's docker.io, kcat, wget and micromamba
 	$(GO) mod download
-	CGO_ENABLED=0 GOBIN=$(CACHE)/containers/bin $(GO) install -trimpath $$(grep -o 'github.com/minio/minio@.*' packaging/compose/minio/Dockerfile)
-	FIRN_WEED=$(CACHE)/containers/bin/weed CGO_ENABLED=0 $(GO) test -tags integration,long -count=1 -timeout 40m -v ./integration/containers
+	GOBIN=$(CACHE)/containers/bin $(GO) install $$(grep -o 'github.com/minio/minio@.*' packaging/compose/minio/Dockerfile)
+	FIRN_WEED=$(CACHE)/containers/bin/weed $(GO) test -tags integration,long -count=1 -timeout 40m -v ./integration/containers
 
 long-console: ## same as console-long, but a missing browser is a failure
 	FIRN_CI=1 $(MAKE) console-long
@@ -141,17 +141,17 @@ long-fuzz: ## run each fuzz target 2,000 times
 
 .PHONY: soak
 soak: build versitygw ## run three nodes with all features under a fault every minute, and check for leaks (SOAK_FOR=1h SOAK_INTERVAL=1m)
-	FIRN_CI=1 CGO_ENABLED=0 $(GO) test -tags integration,long -count=1 -timeout 0 -v \
+	FIRN_CI=1 $(GO) test -tags integration,long -count=1 -timeout 0 -v \
 	  $(call select,./integration/process,^TestLongSoak) -args -soak-for $(SOAK_FOR) -soak-interval $(SOAK_INTERVAL) -soak-seed $(SOAK_SEED)
 
 .PHONY: upgrades
 upgrades: build $(CACHE)/release/$(OLDER_RELEASE)/firn $(CACHE)/release/$(LATEST_RELEASE)/firn ## upgrade the latest release under load and downgrade again, and start beside release 0.7 (LATEST_RELEASE=commit)
-	CGO_ENABLED=0 $(GO) test -tags release -count=1 -timeout 40m ./integration/upgrade -args \
+	$(GO) test -tags release -count=1 -timeout 40m ./integration/upgrade -args \
 	  -latest-release $(CACHE)/release/$(LATEST_RELEASE)/firn -older-release $(CACHE)/release/$(OLDER_RELEASE)/firn
 
 # This one needs five minutes of failed uploads and then a slow disk at one instant, so a scenario test detects it.
 SCRIPTED_BREAKAGE := backup-compaction-does-not-wait
-SCRIPTED_TEST = CGO_ENABLED=0 $(GO) test -vet=off -tags integration,breakages -count=1 -timeout 2m \
+SCRIPTED_TEST = $(GO) test -vet=off -tags integration,breakages -count=1 -timeout 2m \
 	  $(call select,./integration/backup,^TestCompactionWaitsForTheCopyOfARound$$)
 SIMULATED_BREAKAGES = $(filter-out $(SCRIPTED_BREAKAGE),$(or $(BREAK),$(BREAKAGES)))
 
@@ -198,7 +198,7 @@ bench-kafka: $(if $(findstring rdkafka,$(ROWS))$(filter all,$(ROWS)),rdkafka)
 bench-kafka: $(if $(findstring spark,$(ROWS))$(filter all,$(ROWS)),spark)
 bench-kafka: $(if $(findstring failover,$(ROWS))$(findstring s3-,$(ROWS))$(filter all goals,$(ROWS)),python)
 bench-kafka: build versitygw kafka-lib $(if $(BASE),$(CACHE)/release/$(BASE)/firn) ## benchmark against Apache Kafka (ROWS=list|goals|all|names EFFORT=brief|quick BLOCKS= BASE=commit)
-	CGO_ENABLED=0 $(GO) build -o $(BIN)/bench ./integration/bench
+	$(GO) build -o $(BIN)/bench ./integration/bench
 	@mkdir -p $(CACHE)/bench
 	taskset --cpu-list 1 $(BIN)/bench -rows '$(ROWS)' -effort $(EFFORT) -blocks $(BLOCKS) -scratch $(SCRATCH) \
 	  $(if $(BASE),-earlier $(CACHE)/release/$(BASE)/firn) \
@@ -229,12 +229,12 @@ release: $(TOOLS)/helm $(TOOLS)/nfpm ## build archives, .deb, .rpm, the Helm cha
 
 .PHONY: test-chart
 test-chart: build versitygw $(TOOLS)/helm ## validate the Helm chart, and run its pods as processes
-	CGO_ENABLED=0 $(GO) -C integration/tools/helm test -count=1 ./...
-	FIRN_CI=1 CGO_ENABLED=0 $(GO) test -tags integration,long -count=1 $(call select,./integration/packaging,^TestLongThePods)
+	$(GO) -C integration/tools/helm test -count=1 ./...
+	FIRN_CI=1 $(GO) test -tags integration,long -count=1 $(call select,./integration/packaging,^TestLongThePods)
 
 .PHONY: test-packages
 test-packages: release versitygw ## test the release packages in clean root file systems; needs root on Debian, debootstrap, rpm and systemd
-	$(RELEASE_TOOLS) FIRN_CI=1 CGO_ENABLED=0 $(GO) test -tags integration,long -count=1 -timeout 30m \
+	$(RELEASE_TOOLS) FIRN_CI=1 $(GO) test -tags integration,long -count=1 -timeout 30m \
 	  $(call select,./integration/packaging,^TestLong) -skip ^TestLongThePods -args -targets '$(TARGETS)'
 
 .PHONY: released-data
