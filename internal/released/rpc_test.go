@@ -12,7 +12,7 @@ import (
 )
 
 func TestRPCListHasEveryRPCOfTheLatestRelease(t *testing.T) {
-	var unreleased []string // the names of the RPCs that were added since
+	unreleased := []string{"TransactionEnds", "WaitingElections"} // the names of the RPCs that were added since
 	names := Names(t, rpcList)
 	for _, spec := range rpc.Table() {
 		listed := slices.ContainsFunc(names, func(name string) bool { return strings.HasPrefix(name, spec.Name+" ") })
