@@ -33,7 +33,7 @@ SCENARIOS := ./integration $(addprefix ./integration/,replication restore tiered
 IN_PROCESS = $(shell $(GO) list ./... | grep -vE '/integration(/|$$)') $(SCENARIOS)
 # What `make race` tests. All of it by default; `make ci` looks where goroutines meet, which is what time allows.
 RACE ?= $(IN_PROCESS)
-RACE_CI := ./node ./broker/coordinator ./broker/purgatory ./broker/replica ./broker/server ./broker/txn ./metastore/raftlog
+RACE_CI := ./broker/coordinator ./broker/purgatory ./broker/replica ./broker/server ./broker/txn
 # `make race-sample` runs these scenarios, in which all parts work together.
 RACE_SAMPLE := ClassicGroupSharesTopic ClientsReachHTTPEndpoints CompactionRewritesRemoteSegments \
 	ConcurrentRegistrationsSurviveAFailOver ConsoleShowsAllTopicsAndTrafficOnEveryNode ConsumerGroupSharesTopic \
@@ -116,7 +116,8 @@ race: ## run tests with the race detector (RACE=packages TESTS=names); needs a C
 	  $(call select,$(RACE),$(TESTS))
 
 .PHONY: race-sample
-race-sample: ## run a sample of the scenarios with the race detector
+race-sample: ## run the tests of whole nodes and a sample of the scenarios with the race detector
+	$(MAKE) race RACE="./node ./metastore/raftlog"
 	$(MAKE) race RACE="$(RACE_SAMPLE_PACKAGES)" TESTS="$(RACE_SAMPLE)"
 
 BREAKAGES := $(shell sed -n 's/.*chosen == "\(.*\)"/\1/p' internal/breakage/enabled.go)
