@@ -17,45 +17,53 @@ import (
 // Orphans returns the old cluster's topic folders that the new cluster will neither serve nor delete. They belong to
 // topics that no checkpoint has or, in a restore of named topics, to deleted ones.
 //
-// The folders that are accounted for divide the keys into gaps, which are searched in parallel. That takes one request
+// The folders of the tiered topics divide the keys into gaps, which are searched in parallel. That takes one request
 // for each tiered topic and each other folder, however many objects they have.
 func (p *Plan) Orphans(ctx context.Context, bucket objectstore.Bucket) ([]string, error) {
-	known, starts := map[string]bool{}, []string{p.Cluster.Hex() + "/"}
-	add := func(id kafka.TopicID, tiered bool) {
-		folder := segment.TopicPrefix(p.Cluster, id)
-		known[folder] = true
-		if tiered {
-			starts = append(starts, pastFolder(folder))
-		}
-	}
+	prefix := p.Cluster.Hex() + "/"
+	known, dividers, starts := p.knownFolders(), map[string]bool{}, []string{prefix}
 	for _, topic := range p.newest.Topics {
-		add(topic.ID, len(topic.Partitions) > 0 && topic.Partitions[0].Tiered)
-	}
-	if !p.selected {
-		for _, deleted := range p.newest.Deleted {
-			add(deleted.Topic.ID, true)
-		}
-		for _, deletion := range p.Inheritance.Deletions {
-			add(deletion.ID, true)
+		if len(topic.Partitions) > 0 && topic.Partitions[0].Tiered {
+			folder := segment.TopicPrefix(p.Cluster, topic.ID)
+			dividers[folder], starts = true, append(starts, pastFolder(folder))
 		}
 	}
 	search := func(ctx context.Context, start string) ([]string, error) {
-		return unknownFoldersAfter(ctx, bucket, p.Cluster.Hex()+"/", start, known)
+		return topicFoldersAfter(ctx, bucket, prefix, start, dividers)
 	}
-	var orphans []string
+	var folders []string
 	window := limit.Window[string]{Items: objectstore.MaxRequests}
 	for found, err := range limit.Ordered(ctx, window, limit.Each(starts), search) {
 		if err != nil {
 			return nil, fmt.Errorf("list the folders of cluster %s: %w", p.Cluster.Hex(), err)
 		}
-		orphans = append(orphans, found...)
+		folders = append(folders, found...)
 	}
-	slices.Sort(orphans)
-	return slices.Compact(orphans), nil // a known folder without objects does not end a gap
+	slices.Sort(folders)
+	folders = slices.Compact(folders) // a divider without objects does not end a gap
+	return slices.DeleteFunc(folders, func(folder string) bool { return known[folder] }), nil
 }
 
-// unknownFoldersAfter returns the topic folders below prefix that follow the key start, up to the first known one.
-func unknownFoldersAfter(ctx context.Context, bucket objectstore.Bucket, prefix, start string, known map[string]bool,
+// knownFolders returns the folders of the topics that can be restored, or that the new cluster will delete.
+func (p *Plan) knownFolders() map[string]bool {
+	known := map[string]bool{}
+	for _, topic := range p.newest.Topics {
+		known[segment.TopicPrefix(p.Cluster, topic.ID)] = true
+	}
+	if p.selected {
+		return known
+	}
+	for _, deleted := range p.newest.Deleted {
+		known[segment.TopicPrefix(p.Cluster, deleted.Topic.ID)] = true
+	}
+	for _, deletion := range p.Inheritance.Deletions {
+		known[segment.TopicPrefix(p.Cluster, deletion.ID)] = true
+	}
+	return known
+}
+
+// topicFoldersAfter returns the topic folders below prefix that follow the key start, up to the first of the dividers.
+func topicFoldersAfter(ctx context.Context, bucket objectstore.Bucket, prefix, start string, dividers map[string]bool,
 ) (folders []string, err error) {
 	for {
 		var first string
@@ -68,7 +76,7 @@ func unknownFoldersAfter(ctx context.Context, bucket objectstore.Bucket, prefix,
 		}
 		name, _, _ := strings.Cut(first[len(prefix):], "/")
 		folder := prefix + name + "/"
-		if known[folder] {
+		if dividers[folder] {
 			return folders, nil
 		}
 		if id, err := hex.DecodeString(name); err == nil && len(id) == len(kafka.TopicID{}) {

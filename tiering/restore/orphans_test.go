@@ -4,9 +4,11 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/cryptotest"
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/objectstore"
 	"github.com/firnlog/firn/tiering/restore"
@@ -14,19 +16,24 @@ import (
 )
 
 func TestOrphansAreTheFoldersOfTopicsThatNoCheckpointHas(t *testing.T) {
+	cryptotest.SetGlobalRandom(t, 1)
 	c := newCluster(t)
+	var ids []kafka.TopicID
 	for _, name := range []string{"a", "b", "c", "d"} {
 		topic := c.topic(name, 1, true)
+		ids = append(ids, topic.ID)
 		first, _ := c.upload(topic, 0, 0, 10, nil)
 		c.commit(topic, 0, first)
 	}
-	c.topic("empty", 1, true)
-	c.upload(c.topic("untiered", 1, false), 0, 0, 10, nil)
+	untiered := c.topic("untiered", 1, false)
+	c.upload(untiered, 0, 0, 10, nil)
+	ids = append(ids, untiered.ID, c.topic("empty", 1, true).ID)
 	c.checkpoint()
 	must(t, c.bucket.Put(t.Context(), old.Hex()+"/marker", strings.NewReader("x"), 1, objectstore.PutOptions{}))
 	var want []string
-	for range 12 {
-		topic := &image.Topic{ID: newID(), Name: "late"}
+	for _, known := range ids { // so that one follows each known folder
+		topic := &image.Topic{ID: known, Name: "late"}
+		topic.ID[15]++
 		c.upload(topic, 0, 0, 10, nil)
 		c.upload(topic, 1, 0, 10, nil)
 		want = append(want, segment.TopicPrefix(old, topic.ID))
