@@ -80,6 +80,43 @@ func brokersWith(setting, files string) (brokers []RemovingBroker) {
 	return brokers
 }
 
+// Kafka's sample file has log.retention.hours=168, and operators add log.retention.ms to it.
+func TestALineThatALostLineHasHiddenIsNoStatement(t *testing.T) {
+	const both, sample, week = "ms=-1,hours=168", "hours=168", "604800000"
+	for name, test := range map[string]struct {
+		steps []string // the files of the brokers, separated by spaces
+		want  string
+	}{
+		"the line disappears":             {[]string{both, sample, sample}, "-1"},
+		"it disappears on every broker":   {[]string{both + " " + both, sample + " " + both, sample + " " + sample}, "-1"},
+		"two lines disappear":             {[]string{both + ",minutes=5", "minutes=5," + sample, sample}, "-1"},
+		"the hidden line changes":         {[]string{both, sample, "hours=1"}, "3600000"},
+		"the line gets the hidden value":  {[]string{both, "ms=" + week + "," + sample}, week},
+		"another unit replaces the line":  {[]string{"ms=-1", sample}, week},
+		"the hidden line keeps even more": {[]string{"ms=9999999999,hours=-1", "hours=-1"}, "-1"},
+	} {
+		var r Removal
+		for _, step := range test.steps {
+			r.Brokers = nil
+			for i, file := range strings.Fields(step) {
+				lines := map[string]string{}
+				for line := range strings.SplitSeq(file, ",") {
+					unit, value, _ := strings.Cut(line, "=")
+					lines["log.retention."+unit] = value
+				}
+				r.Brokers = append(r.Brokers, RemovingBroker{ID: strconv.Itoa(i + 1), Settings: BrokerLayers{Dynamic: lines}.Lookup})
+			}
+			r.Defaults = r.Record()
+			if !maps.Equal(r.Defaults, r.Record()) {
+				t.Errorf("%s: the record %v of %q is not stable", name, r.Defaults, step)
+			}
+		}
+		if got := r.Values()["log.retention.ms"]; got != test.want {
+			t.Errorf("%s: %s, want %s", name, got, test.want)
+		}
+	}
+}
+
 func TestDefaultSettingsRecordNothing(t *testing.T) {
 	if recorded := (Removal{Brokers: brokersWith("", "- - ?")}).Record(); len(recorded) > 0 {
 		t.Errorf("recorded %v", recorded)
