@@ -12,6 +12,8 @@ type Kept struct {
 	Name  string // the broker setting
 	Value string
 	From  string // the id of the broker that had it, FromRestore or FromRecovery
+	// Hidden has that broker's other lines for the setting, which Value took precedence over, as NAME=VALUE with commas.
+	Hidden string
 	// Instead is the value that the brokers' settings alone give. Only Removal.Apply sets it.
 	Instead string
 }
@@ -25,8 +27,9 @@ const (
 
 // A broker setting's name follows these prefixes in the keys of its record. Release 0.8 ignores such keys.
 const (
-	keptPrefix     = "kept:"
-	keptFromPrefix = "kept.from:"
+	keptPrefix       = "kept:"
+	keptFromPrefix   = "kept.from:"
+	keptHiddenPrefix = "kept.hidden:"
 )
 
 // Origin says where the value comes from, to follow "kept from".
@@ -49,7 +52,27 @@ func KeptKeys(name string) (value, from string) {
 func KeptIn(defaults map[string]string, name string) (kept Kept, recorded bool) {
 	valueKey, fromKey := KeptKeys(name)
 	value, recorded := defaults[valueKey]
-	return Kept{Name: DefaultOf(name), Value: value, From: defaults[fromKey]}, recorded
+	hidden := defaults[keptHiddenPrefix+DefaultOf(name)]
+	return Kept{Name: DefaultOf(name), Value: value, From: defaults[fromKey], Hidden: hidden}, recorded
+}
+
+// lines returns the synonyms that a broker sets for one of Removing, as NAME=VALUE. The first takes precedence.
+func (b RemovingBroker) lines(name string) (lines []string) {
+	if b.Settings == nil {
+		return nil
+	}
+	for _, synonym := range brokerSynonyms(name) {
+		if value, explicit := b.Settings(synonym); explicit {
+			lines = append(lines, synonym+"="+strings.TrimSpace(value))
+		}
+	}
+	return lines
+}
+
+// hid reports whether a broker's value comes from a line that only the loss of another one has uncovered.
+func (k Kept) hid(broker RemovingBroker, name string) bool {
+	lines := broker.lines(name)
+	return len(lines) > 0 && slices.Contains(strings.Split(k.Hidden, ","), lines[0])
 }
 
 // KeepsAny reports whether a cluster has recorded a default that removes records.
@@ -83,7 +106,13 @@ func (r Removal) Record() map[string]string {
 	maps.Copy(next, r.Defaults)
 	for _, name := range Removing() {
 		valueKey, fromKey := KeptKeys(name)
-		if kept, needed := r.record(name); needed {
+		kept, needed := r.record(name)
+		if hiddenKey := keptHiddenPrefix + DefaultOf(name); needed && kept.Hidden != "" {
+			next[hiddenKey] = kept.Hidden
+		} else {
+			delete(next, hiddenKey)
+		}
+		if needed {
 			next[valueKey], next[fromKey] = kept.Value, kept.From
 		} else {
 			delete(next, valueKey)
@@ -108,14 +137,21 @@ func (r Removal) record(name string) (next Kept, needed bool) {
 	// The built-in default cannot disappear, and a dynamic default is deleted only by name.
 	unset, _ := r.valueOf(RemovingBroker{}, name)
 	known := slices.DeleteFunc(slices.Clone(r.Brokers), func(broker RemovingBroker) bool { return broker.Settings == nil })
-	if !RemovesMore(name, unset, value) && !slices.ContainsFunc(known, lacks(value)) {
+	hides := func(broker RemovingBroker) bool { return len(broker.lines(name)) > 1 }
+	_, dynamic := r.DynamicDefault[DefaultOf(name)]
+	if !RemovesMore(name, unset, value) && !slices.ContainsFunc(known, lacks(value)) &&
+		(dynamic || !slices.ContainsFunc(known, hides)) {
 		return Kept{}, false
 	}
 	next = Kept{Value: value, From: last.From}
+	if recorded && last.Value == value {
+		next.Hidden = last.Hidden
+	}
 	for _, broker := range known {
 		own, _ := r.valueOf(broker, name)
 		if own == value {
-			return Kept{Value: value, From: broker.ID}, true
+			lines := broker.lines(name)
+			return Kept{Value: value, From: broker.ID, Hidden: strings.Join(lines[min(1, len(lines)):], ",")}, true
 		}
 		// No broker has the combination of two cleanup policies.
 		if changed := !recorded || last.Value != value; changed && RemovesMore(name, unset, own) {

@@ -90,6 +90,7 @@ func TestALineThatALostLineHasHiddenIsNoStatement(t *testing.T) {
 		"the line disappears":             {[]string{both, sample, sample}, "-1"},
 		"it disappears on every broker":   {[]string{both + " " + both, sample + " " + both, sample + " " + sample}, "-1"},
 		"two lines disappear":             {[]string{both + ",minutes=5", "minutes=5," + sample, sample}, "-1"},
+		"both are below the default":      {[]string{"ms=86400000,hours=1", "hours=1"}, "86400000"},
 		"the hidden line changes":         {[]string{both, sample, "hours=1"}, "3600000"},
 		"the line gets the hidden value":  {[]string{both, "ms=" + week + "," + sample}, week},
 		"another unit replaces the line":  {[]string{"ms=-1", sample}, week},

@@ -127,7 +127,7 @@ func (r Removal) value(name string) (agreed string) {
 	pinned := !slices.ContainsFunc(r.Brokers, func(broker RemovingBroker) bool { return broker.ID == kept.From })
 	for i, broker := range r.brokers() {
 		value, stated := r.valueOf(broker, name)
-		if recorded && (!stated || pinned) && RemovesMore(name, value, kept.Value) {
+		if recorded && (!stated || pinned || kept.hid(broker, name)) && RemovesMore(name, value, kept.Value) {
 			value = kept.Value
 		}
 		if i == 0 {
