@@ -183,6 +183,30 @@ func TestABinaryColumnGivesAStringFieldItsText(t *testing.T) {
 	u.hasDecoded("row", strings.Repeat(`{"Name":"hi"}|aGk=`+"\n", 2))
 }
 
+func TestABinaryColumnGivesItsTextToAComposedSchemaOrAnEnum(t *testing.T) {
+	u := newRegistryUser(t)
+	if err := parquet.WriteFile("a.parquet", []struct{ City []byte }{{[]byte("Oslo")}}); err != nil {
+		t.Fatal(err)
+	}
+	city := func(schema string) string {
+		return `{"type":"object","properties":{"City":` + schema + `},"definitions":{"Text":{"type":"string"}}}`
+	}
+	for name, test := range map[string]struct{ file, schema, want string }{
+		"inherited": {"a.json", `{"allOf":[{"required":["City"]},{"properties":{"City":{"type":"string"}}}]}`, "Oslo"},
+		"described": {"a.json", city(`{"allOf":[{"$ref":"#/definitions/Text"}],"description":"d"}`), "Oslo"},
+		"types":     {"a.json", city(`{"type":["string","integer"]}`), "Oslo"},
+		"choice":    {"a.json", city(`{"anyOf":[{"type":"integer"},{"type":"string"}]}`), "Oslo"},
+		"symbols":   {"a.json", city(`{"enum":["Oslo"]}`), "Oslo"},
+		"enum":      {"a.proto", `syntax = "proto3"; message R { enum C { None = 0; Oslo = 1; } C City = 1; }`, "Oslo"},
+		"bytes":     {"a.json", city(`{"oneOf":[{"type":"integer"},{"type":"string","contentEncoding":"base64"}]}`), "T3Nsbw=="},
+		"untyped":   {"a.json", city(`{}`), "T3Nsbw=="},
+	} {
+		u.register(name, test.file, test.schema)
+		u.firn("import "+name+" a.parquet --create --schema "+name, 0)
+		u.hasDecoded(name, `NULL|{"City":"`+test.want+`"}`+"\n")
+	}
+}
+
 func TestAvroBytesGiveAStringFieldTheirText(t *testing.T) {
 	u := newRegistryUser(t)
 	sized := func(text string) string { return string(binary.AppendVarint(nil, int64(len(text)))) + text }
