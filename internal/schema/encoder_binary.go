@@ -1,6 +1,7 @@
 package schema
 
 import (
+	"cmp"
 	"encoding/base64"
 	"errors"
 	"fmt"
@@ -33,50 +34,74 @@ func (b *Binary) Member(name string) *Binary {
 var errNotText = errors.New("it has bytes that are not UTF-8, but the schema takes text")
 
 // decodeBinary replaces each string that stands for bytes by their text, unless the schema takes bytes in that place,
-// or any value.
-func decodeBinary(o *outline, b *Binary, value any) (_ any, err error) {
-	if o = o.branchFor(value); o == nil || b == nil {
+// or any value. places has the outlines that describe the value.
+func decodeBinary(b *Binary, value any, places ...*outline) (_ any, err error) {
+	if b == nil {
 		return value, nil
+	}
+	var all []*outline
+	for _, o := range places {
+		all = o.branchFor(value).appendWithParts(all)
 	}
 	switch value := value.(type) {
 	case string:
-		if b.Self && !o.bytes && o.form != FormAny {
+		takesBytes := slices.ContainsFunc(all, func(o *outline) bool { return o.bytes })
+		if b.Self && !takesBytes && slices.ContainsFunc(all, (*outline).isTyped) {
 			return textOfBase64(value)
 		}
 	case []any:
+		var items []*outline
+		for _, o := range all {
+			items = append(items, o.items)
+		}
 		for i := range value {
-			value[i], err = decodeBinary(o.items, b.Member(strconv.Itoa(i)), value[i])
+			value[i], err = decodeBinary(b.Member(strconv.Itoa(i)), value[i], items...)
 			if err != nil {
 				return nil, err
 			}
 		}
 	case *jsontree.Object:
-		return decodeBinaryMembers(o, b, value)
+		return decodeBinaryMembers(b, value, all)
 	}
 	return value, nil
 }
 
-func decodeBinaryMembers(o *outline, b *Binary, object *jsontree.Object) (_ *jsontree.Object, err error) {
+func decodeBinaryMembers(b *Binary, object *jsontree.Object, places []*outline) (_ *jsontree.Object, err error) {
 	decoded := new(jsontree.Object)
+	var inner []*outline
 	for _, stored := range object.Keys {
 		name := stored
-		if b.Keys && o.form != FormAny {
+		if b.Keys && slices.ContainsFunc(places, (*outline).isTyped) {
 			name, err = textOfBase64(stored)
 			if err != nil {
 				return nil, fmt.Errorf("a key of a map: %w", err)
 			}
 		}
-		inner := o.fields[name].outline
-		if inner == nil {
-			inner = o.items
+		inner = inner[:0]
+		for _, o := range places {
+			inner = append(inner, cmp.Or(o.fields[name].outline, o.items))
 		}
-		value, err := decodeBinary(inner, b.Member(stored), object.Values[stored])
+		value, err := decodeBinary(b.Member(stored), object.Values[stored], inner...)
 		if err != nil {
 			return nil, fmt.Errorf("field %.60s: %w", name, err)
 		}
 		decoded.Set(name, value)
 	}
 	return decoded, nil
+}
+
+func (o *outline) isTyped() bool { return o.form != FormAny || o.limited }
+
+// appendWithParts appends o, which may be nil, and all its parts, unless found has them.
+func (o *outline) appendWithParts(found []*outline) []*outline {
+	if o == nil || slices.Contains(found, o) {
+		return found
+	}
+	found = append(found, o)
+	for _, part := range o.parts {
+		found = part.appendWithParts(found)
+	}
+	return found
 }
 
 func textOfBase64(encoded string) (string, error) {

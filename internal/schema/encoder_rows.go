@@ -47,7 +47,7 @@ func (e *Encoder) EncodeRow(row []byte, d Dialect) ([]byte, error) {
 				slices.ContainsFunc(d.Spare, func(spare string) bool { return strings.EqualFold(spare, name) })
 		})
 	}
-	if tree, err = decodeBinary(root, d.Binary, tree); err != nil {
+	if tree, err = decodeBinary(d.Binary, tree, root); err != nil {
 		return nil, err
 	}
 	if tree = f.fit(root, tree); f.changed || d.Binary != nil {
@@ -70,7 +70,7 @@ func (e *Encoder) EncodeFieldsOf(row []byte, d Dialect) ([]byte, error) {
 			slices.SortFunc(object.Keys, func(a, b string) int {
 				return slices.Index(root.names, a) - slices.Index(root.names, b)
 			})
-			decoded, err := decodeBinary(root, d.Binary, object)
+			decoded, err := decodeBinary(d.Binary, object, root)
 			if err != nil {
 				return nil, err
 			}

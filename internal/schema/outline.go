@@ -38,6 +38,10 @@ type outline struct {
 	bytes  bool             // a string in this place is Base64
 	// branches has those of an Avro union besides null, if there are several.
 	branches []*outline
+	// parts has those of a JSON Schema's allOf, anyOf and oneOf.
+	parts []*outline
+	// limited is true if FormAny stands for an enum or for a list of types, and not for every value.
+	limited bool
 }
 
 // Field is a field of a record, message or object.
@@ -157,7 +161,7 @@ func (seen outlines) ofProtobufField(field protoreflect.FieldDescriptor) *outlin
 	case protoreflect.FloatKind, protoreflect.DoubleKind:
 		return &outline{form: FormNumber}
 	case protoreflect.EnumKind: // a name or a number
-		return &outline{}
+		return &outline{limited: true}
 	default:
 		return &outline{form: FormInteger}
 	}
@@ -185,7 +189,15 @@ func (seen outlines) ofJSON(file *jsonschema.Schema, tree any, depth int) (_ *ou
 	}
 	o := &outline{form: form, open: node.Values["additionalProperties"] != false || node.Has("patternProperties")}
 	o.bytes = node.String("contentEncoding") == "base64" || node.String("connect.type") == "bytes"
+	o.limited = node.Has("type") || node.Has("enum") || node.Has("const")
 	seen[node] = o
+	for _, keyword := range []string{"allOf", "anyOf", "oneOf"} {
+		parts, _ := node.Values[keyword].([]any)
+		for _, part := range parts {
+			inner, _ := seen.ofJSON(file, part, 0)
+			o.parts = append(o.parts, inner)
+		}
+	}
 	o.items, _ = seen.ofJSON(file, node.Values["items"], 0)
 	if form == FormObject {
 		o.items, _ = seen.ofJSON(file, node.Values["additionalProperties"], 0)
