@@ -64,7 +64,7 @@ func testBucketSkipped(t *testing.T, s bucketShell) {
 		t.Fatal(err)
 	}
 	got := s.fromBucket(t, "history -p 0 -f %o, --resume "+file)
-	if want := "history partition 0: offsets 2 to 9 were deleted: they are below the log start offset\n"; got.status != 0 ||
+	if want := "history partition 0: offsets 2 to 9 were deleted: they are below the log start offset\n"; got.status != cli.ExitPartial ||
 		!strings.Contains(got.err, want) || got.out != "10,16,17,18,24,25,26," {
 		t.Errorf("status %d, error %q, printed %q", got.status, got.err, got.out)
 	}

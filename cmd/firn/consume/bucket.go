@@ -118,7 +118,7 @@ func (c *Request) runFromBucket(cmd *cobra.Command, brokers *cli.BrokerFlag, out
 	if err != nil {
 		return err
 	}
-	marks.resume(source.snapshot, spans)
+	lacking := marks.resume(source.snapshot, spans)
 	if err := marks.begin(source.snapshot, spans); err != nil {
 		return err
 	}
@@ -143,18 +143,26 @@ func (c *Request) runFromBucket(cmd *cobra.Command, brokers *cli.BrokerFlag, out
 		reading.progress = cli.NewProgress(notes, time.Now())
 	}
 	load := newBucketLoad(source, reading, marks, cmd.OutOrStdout())
-	load.notes = notes
 	err = load.run(ctx)
 	if err == nil && !reading.Finished() {
 		err = load.readRest(func() (*cli.Session, error) { return c.connectConsumer(ctx, brokers, reading) })
 	}
 	err = errors.Join(err, marks.save(cmd.OutOrStdout()))
 	reading.progress.End()
+	lacking = append(lacking, load.deleted...)
 	if err != nil {
-		return load.advise(err)
+		return errors.Join(append(lacking, load.advise(err))...)
 	}
 	if len(unread) > 0 && c.needsEnd(reading) {
-		return cli.Partial(unread.Err(topic))
+		lacking = append(lacking, unread.Err(topic))
+	}
+	return partial(lacking)
+}
+
+// partial returns the error for exit status 3 with the reasons why the output lacks records, or nil if there is none.
+func partial(lacking []error) error {
+	if err := errors.Join(lacking...); err != nil {
+		return cli.Partial(err)
 	}
 	return nil
 }
@@ -201,9 +209,6 @@ func (c *Request) bucketSpans(ctx context.Context, source *bucketSource,
 
 // gone returns a message that the offsets [from, to) of a partition have been deleted.
 func gone(topic string, partition int32, from, to int64) string {
-	return fmt.Sprintf("%s partition %d: %s", topic, partition, deletedOffsets(from, to))
-}
-
-func deletedOffsets(from, to int64) string {
-	return fmt.Sprintf("offsets %d to %d were deleted: they are below the log start offset", from, to-1)
+	return fmt.Sprintf("%s partition %d: offsets %d to %d were deleted: they are below the log start offset", topic,
+		partition, from, to-1)
 }

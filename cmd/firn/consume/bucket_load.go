@@ -24,14 +24,14 @@ type bucketLoad struct {
 	source  *bucketSource
 	reading *Reading
 	marks   *bookmark
-	notes   io.Writer // receives warnings
 	target  io.Writer // the underlying writer of out
 	out     *bufio.Writer
 	gone    *bulk.GoneError // the error that caused the latest snapshot renewal
+	deleted []error         // the offsets that were deleted before they were read
 }
 
 func newBucketLoad(source *bucketSource, reading *Reading, marks *bookmark, target io.Writer) *bucketLoad {
-	return &bucketLoad{source: source, reading: reading, marks: marks, notes: io.Discard, target: target,
+	return &bucketLoad{source: source, reading: reading, marks: marks, target: target,
 		out: bufio.NewWriterSize(target, 1<<16)}
 }
 
@@ -181,7 +181,7 @@ func (l *bucketLoad) finish() {
 	}
 }
 
-// renew switches to a newer snapshot. It skips and reports offsets that have been deleted in the meantime.
+// renew switches to a newer snapshot. It skips and notes the offsets that have been deleted in the meantime.
 func (l *bucketLoad) renew(ctx context.Context) error {
 	newer, err := l.source.renew(ctx)
 	if err != nil {
@@ -198,7 +198,7 @@ func (l *bucketLoad) renew(ctx context.Context) error {
 	_, skipped := newer.RangesFrom(next)
 	for _, r := range skipped {
 		wanted := l.reading.left[l.topic()][r.Partition]
-		fmt.Fprintf(l.notes, "firn: %s\n", gone(l.topic(), r.Partition, r.From, min(r.To, wanted.End)))
+		l.deleted = append(l.deleted, errors.New(gone(l.topic(), r.Partition, r.From, min(r.To, wanted.End))))
 		l.marks.note(r.Partition, min(r.To, wanted.End))
 		l.reading.advance(l.topic(), r.Partition, r.To)
 	}

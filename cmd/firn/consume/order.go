@@ -117,10 +117,7 @@ func (o *ordering) lacks() error {
 	if o.needsEnd(o.reading) {
 		lacking = append(lacking, o.unread...)
 	}
-	if err := errors.Join(lacking...); err != nil {
-		return cli.Partial(err)
-	}
-	return nil
+	return partial(lacking)
 }
 
 func (o *ordering) note(format string, args ...any) {

@@ -163,8 +163,10 @@ func loadWith(t *testing.T, source *bucketSource, each func()) *loaded {
 	}
 	var result loaded
 	load := newBucketLoad(source, reading, marks, &result.out)
-	load.notes = &result.notes
 	result.err = load.run(t.Context())
+	for _, deleted := range load.deleted {
+		fmt.Fprintf(&result.notes, "firn: %v\n", deleted)
+	}
 	result.next = marks.Next
 	return &result
 }

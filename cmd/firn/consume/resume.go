@@ -74,10 +74,11 @@ func (b *bookmark) setWindow(window records.Window) error {
 	return nil
 }
 
-// resume moves the start of each span to the partition's saved offset, if there is one.
-func (b *bookmark) resume(snapshot *bulk.Snapshot, spans map[int32]records.Span) {
+// resume moves the start of each span to the partition's saved offset, if there is one. It returns the offsets
+// that have been deleted since.
+func (b *bookmark) resume(snapshot *bulk.Snapshot, spans map[int32]records.Span) (deleted []error) {
 	if !b.found || b.TopicID != snapshot.TopicID.String() {
-		return
+		return nil
 	}
 	for i := range snapshot.Partitions {
 		p := &snapshot.Partitions[i]
@@ -88,10 +89,11 @@ func (b *bookmark) resume(snapshot *bulk.Snapshot, spans map[int32]records.Span)
 		}
 		span.Start, span.Note = max(next, p.Start), ""
 		if next < p.Start {
-			span.Note = deletedOffsets(next, p.Start)
+			deleted = append(deleted, errors.New(gone(snapshot.Topic, p.Partition, next, p.Start)))
 		}
 		spans[p.Partition] = span
 	}
+	return deleted
 }
 
 // begin saves the start offsets of spans. Other partitions keep their saved offsets.
