@@ -148,3 +148,22 @@ func TestSnapshotsOfOtherEnginesExpireOnlyByTheTablesProperties(t *testing.T) {
 		}
 	}
 }
+
+// Iceberg's Java library, up to 1.9, takes an expiring snapshot that is no ancestor of a table's only branch for one that
+// was rolled back. Once its manifest has been merged, it deletes the files that it added, although they are live.
+func TestExpiryDoesNotCutSnapshotsOfOtherEnginesOffFromTheMainBranch(t *testing.T) {
+	const others = 3
+	m := history(8, 48*time.Hour, 0)
+	for _, s := range m.Snapshots[:others] {
+		s.Summary["engine-name"] = "flink"
+	}
+	expired := must(planExpiry(&iceberg.Table{Metadata: m}, m.Current().TimestampMs, 0))
+	var gone *iceberg.Snapshot
+	for s := range m.Ancestors() {
+		if slices.Contains(expired, s) {
+			gone = s
+		} else if gone != nil {
+			t.Errorf("snapshot %d stays, but is no ancestor once snapshot %d has expired", s.ID, gone.ID)
+		}
+	}
+}
