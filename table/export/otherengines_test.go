@@ -60,7 +60,6 @@ func TestTheMetadataFilesOfAnotherEnginesTableStay(t *testing.T) {
 	}
 }
 
-// Another engine's snapshot outlives those of firn around it.
 func TestARollbackBeyondTheSnapshotsThatRecordThePositionIsRejected(t *testing.T) {
 	w := newTableWorld(t, 1)
 	for i := range 3 {

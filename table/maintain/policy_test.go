@@ -128,13 +128,14 @@ func TestSnapshotsOfOtherEnginesExpireOnlyByTheTablesProperties(t *testing.T) {
 		others       int // the oldest snapshots are another engine's
 		catalogLimit int
 		own, foreign int // the numbers that expire
+		grows        bool
 	}{
-		"old":                   {history(8, 2*day, 0), 3, 0, 3, 0},
-		"too many":              {history(2000, time.Second, 0), 1500, 0, 0, 0},
-		"too many of both":      {history(1011, time.Second, 0), 10, 0, 101, 0},
-		"the table's age":       {history(8, 2*day, 0, property(propertyMaxAge, "1000")), 3, 0, 3, 3},
-		"Iceberg's default age": {history(8, 2*day, 0, property(propertyMinCount, "1")), 6, 0, 0, 4},
-		"the catalog's limit":   {history(10, time.Second, 10_000), 5, 120_000, 2, 0},
+		"old":                   {history(8, 2*day, 0), 3, 0, 0, 0, false},
+		"too many":              {history(2000, time.Second, 0), 1500, 0, 0, 0, false},
+		"too many of both":      {history(1011, time.Second, 0), 10, 0, 0, 0, true},
+		"the table's age":       {history(8, 2*day, 0, property(propertyMaxAge, "1000")), 3, 0, 3, 3, false},
+		"Iceberg's default age": {history(8, 2*day, 0, property(propertyMinCount, "1")), 6, 0, 0, 4, false},
+		"the catalog's limit":   {history(10, time.Second, 10_000), 5, 120_000, 0, 0, true},
 	} {
 		for _, s := range test.table.Snapshots[:test.others] {
 			s.Summary["engine-name"] = "spark"
@@ -146,18 +147,23 @@ func TestSnapshotsOfOtherEnginesExpireOnlyByTheTablesProperties(t *testing.T) {
 		if all-foreign != test.own || foreign != test.foreign {
 			t.Errorf("%s: %d own and %d other snapshots expire, want %d and %d", name, all-foreign, foreign, test.own, test.foreign)
 		}
+		if err := checkGrowth(table); (err != nil) != test.grows {
+			t.Errorf("%s: got the warning %v, want one: %t", name, err, test.grows)
+		}
 	}
 }
 
 // Iceberg's Java library, up to 1.9, takes an expiring snapshot that is no ancestor of a table's only branch for one that
 // was rolled back. Once its manifest has been merged, it deletes the files that it added, although they are live.
 func TestExpiryDoesNotCutSnapshotsOfOtherEnginesOffFromTheMainBranch(t *testing.T) {
-	const others = 3
-	m := history(8, 48*time.Hour, 0)
-	for _, s := range m.Snapshots[:others] {
+	m := history(10, 48*time.Hour, 0)
+	for _, s := range m.Snapshots[2:5] {
 		s.Summary["engine-name"] = "flink"
 	}
 	expired := must(planExpiry(&iceberg.Table{Metadata: m}, m.Current().TimestampMs, 0))
+	if len(expired) != 2 {
+		t.Errorf("%d snapshots expire, want the 2 before those of the other engine", len(expired))
+	}
 	var gone *iceberg.Snapshot
 	for s := range m.Ancestors() {
 		if slices.Contains(expired, s) {

@@ -89,6 +89,9 @@ func planExpiry(t *iceberg.Table, nowMs, needed int64) (expired []*iceberg.Snaps
 	}
 	held := heldSnapshots(m, ages, maxAge, minCount, needed)
 	foreignAge, budget := foreignMaxAge(m, ownMaxAge), snapshotBudget(t)
+	for _, s := range sinceForeign(m, func(s *iceberg.Snapshot) bool { return ages[s.ID] <= foreignAge }) {
+		held[s.ID] = true
+	}
 	count, bytes, due := 0, 0, false
 	for _, s := range newestFirst {
 		age, limited := foreignAge, false
@@ -106,6 +109,41 @@ func planExpiry(t *iceberg.Table, nowMs, needed int64) (expired []*iceberg.Snaps
 		return nil, nil
 	}
 	return expired, nil
+}
+
+// sinceForeign returns the main branch back to the oldest snapshot of another engine that stays, newest first.
+//
+// None of them may expire, because that snapshot would no longer be an ancestor of the branch. When its owner then
+// expires it, Iceberg's Java library up to 1.9 takes it for one that was rolled back, and deletes its live data files.
+func sinceForeign(m *iceberg.Metadata, stays func(*iceberg.Snapshot) bool) []*iceberg.Snapshot {
+	history, end := slices.Collect(m.Ancestors()), 0
+	for i, s := range history {
+		if !s.ByFirn() && stays(s) {
+			end = i + 1
+		}
+	}
+	return history[:end]
+}
+
+// checkGrowth returns an error if so many of firn's snapshots wait for one of another engine that they exceed its
+// limits. A table that sets propertyMaxAge has no such limits.
+func checkGrowth(t *iceberg.Table) error {
+	if _, chosen := t.Properties[propertyMaxAge]; chosen || t.SharesFiles() {
+		return nil
+	}
+	waiting := sinceForeign(t.Metadata, func(*iceberg.Snapshot) bool { return true })
+	count, bytes := 0, 0
+	for _, s := range waiting {
+		if s.ByFirn() {
+			count, bytes = count+1, bytes+sizeOf(s)
+		}
+	}
+	if count == 0 || count <= maxSnapshots && bytes <= snapshotBudget(t) {
+		return nil
+	}
+	return fmt.Errorf("the table's metadata grows, because %d of firn's snapshots cannot expire before snapshot %d of "+
+		"another engine: expire it with that engine, or set the table's property %s", count,
+		waiting[len(waiting)-1].ID, propertyMaxAge)
 }
 
 // heldSnapshots returns the ids of the snapshots that must not expire: those retained by a branch or tag, and the main
