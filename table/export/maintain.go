@@ -95,7 +95,20 @@ func (e *Export) Maintain(ctx context.Context, layout Layout) error {
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrMaintenance, err)
 	}
+	e.warnOfGrowth()
 	return nil
+}
+
+// warnOfGrowth warns once each time that the snapshots which wait for another engine's begin to exceed their limits.
+func (e *Export) warnOfGrowth() {
+	if e.Table.loaded == nil {
+		return
+	}
+	growth := maintain.CheckGrowth(e.Table.loaded)
+	if growth != nil && !e.Table.growing {
+		e.warn("%s", growth)
+	}
+	e.Table.growing = growth != nil
 }
 
 func leavesOf(fields []iceberg.Field) (count int) {

@@ -76,3 +76,23 @@ func TestARollbackBeyondTheSnapshotsThatRecordThePositionIsRejected(t *testing.T
 		t.Errorf("got %v, want %v", err, errLostPosition)
 	}
 }
+
+func TestSnapshotsThatWaitForAnotherEnginesAreReportedOnce(t *testing.T) {
+	w := newTableWorld(t, 1)
+	w.add(0, "a")
+	w.export()
+	theirs := w.commitAsOther()
+	e := w.process(w.bucket)
+	e.Table.Catalog = alwaysViewed{viewed{catalogOf(w.bucket), func(table *iceberg.Table) {
+		table.Snapshot(theirs.ID).Summary["engine-name"] = "spark"
+		table.MaxMetadataBytes = table.Size() / 2
+	}}}
+	for _, warns := range []bool{true, false} {
+		w.notes = nil
+		w.add(0, "a")
+		_, err := e.All(t.Context(), cluster{w}, w.wanted())
+		must(t, err)
+		w.checkNoted("cannot expire before snapshot", warns)
+	}
+	w.checkEachOnce()
+}

@@ -48,6 +48,7 @@ type Table struct {
 	newDay     bool      // true if a commit since the last maintenance was the first of its day
 
 	ignored    []string // the unsupported properties in the last warning
+	growing    bool     // true while warnOfGrowth has nothing new to say
 	classKnown bool     // true once reportColdClass has seen the storage class of the table's files
 
 	converted int64      // the id of a snapshot that convertRolledBack need not check again

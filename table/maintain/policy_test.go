@@ -147,7 +147,7 @@ func TestSnapshotsOfOtherEnginesExpireOnlyByTheTablesProperties(t *testing.T) {
 		if all-foreign != test.own || foreign != test.foreign {
 			t.Errorf("%s: %d own and %d other snapshots expire, want %d and %d", name, all-foreign, foreign, test.own, test.foreign)
 		}
-		if err := checkGrowth(table); (err != nil) != test.grows {
+		if err := CheckGrowth(table); (err != nil) != test.grows {
 			t.Errorf("%s: got the warning %v, want one: %t", name, err, test.grows)
 		}
 	}

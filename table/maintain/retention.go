@@ -125,9 +125,9 @@ func sinceForeign(m *iceberg.Metadata, stays func(*iceberg.Snapshot) bool) []*ic
 	return history[:end]
 }
 
-// checkGrowth returns an error if so many of firn's snapshots wait for one of another engine that they exceed its
+// CheckGrowth returns an error if so many of firn's snapshots wait for one of another engine that they exceed its
 // limits. A table that sets propertyMaxAge has no such limits.
-func checkGrowth(t *iceberg.Table) error {
+func CheckGrowth(t *iceberg.Table) error {
 	if _, chosen := t.Properties[propertyMaxAge]; chosen || t.SharesFiles() {
 		return nil
 	}

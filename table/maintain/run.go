@@ -64,7 +64,6 @@ func Run(ctx context.Context, catalog iceberg.Catalog, options Options) (Report,
 	}{
 		{"rewrite files", r.compact}, {"merge manifests", r.mergeManifests}, {"expire snapshots", r.expire},
 		{"delete orphan files", r.deleteOrphans},
-		{"limit snapshots", func(context.Context) error { return checkGrowth(r.table) }},
 	} {
 		if stepErr := step.do(ctx); stepErr != nil {
 			err = errors.Join(err, fmt.Errorf("%s: %w", step.name, stepErr))
