@@ -65,7 +65,7 @@ func TestOfflineOnlyReplicaServesUploadedRecordsWithoutShowingAnEnd(t *testing.T
 		c.Begin(1)
 		c.Sleep(30 * time.Second)
 		testbed.ExpectWords(c.T, c.Findings(4), "logs_offline", "offsets 54 to 59 of t-0",
-			"There is no other replica from which to repair topic t.")
+			"There is no other replica of topic t.", "`firn cluster elect-leaders t --unclean`")
 		c.SendSequence(1, 7, 0, kerr.KafkaStorageError)
 		c.Equal("the high watermark", c.FetchAt(1, "", 5).HighWatermark, 60)
 		for offset, want := range map[int64]kafka.Errno{
