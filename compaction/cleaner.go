@@ -279,7 +279,7 @@ func (c *Cleaner) pick(now time.Time, as role) (best picked, found bool) {
 		if !failed {
 			job.failure = nil
 		}
-		job.unfinished = at.assessed.Blocked && (job.forced || job.unfinished)
+		job.noteBlocked(at.assessed.Blocked)
 		if at.forced && at.forcedAt.Equal(job.forcedAt) && !at.assessed.HasWork() {
 			job.forced = at.assessed.Awaited && now.Sub(job.forcedAt) < awaitedFor
 			c.awaited = c.awaited || job.forced
@@ -297,6 +297,9 @@ func (c *Cleaner) pick(now time.Time, as role) (best picked, found bool) {
 	}
 	return best, found
 }
+
+// noteBlocked updates j.unfinished with the newest assessment.
+func (j *job) noteBlocked(blocked bool) { j.unfinished = blocked && (j.forced || j.unfinished) }
 
 // candidate is the cleaning priority of a log.
 type candidate struct {

@@ -36,7 +36,7 @@ func (h *Handlers) alterConfigs(req *wire.Request, request *kmsg.AlterConfigsReq
 				err = missingValue(asked)
 			}
 			if err == nil {
-				err = h.alter(ctx, c, who, incremental, i, true, stale)
+				err = h.alter(ctx, c, who, incremental, i, alteration{replaces: true, stale: stale})
 			}
 			result := kmsg.NewAlterConfigsResponseResource()
 			result.ResourceType, result.ResourceName = asked.ResourceType, asked.ResourceName

@@ -37,7 +37,7 @@ func (h *Handlers) incrementalAlterConfigs(req *wire.Request, request *kmsg.Incr
 			asked := &request.Resources[i]
 			err := c.need(access.AlterConfigs, configResource(asked.ResourceType, asked.ResourceName))
 			if err == nil {
-				err = h.alter(ctx, c, who, request, i, false, stale)
+				err = h.alter(ctx, c, who, request, i, alteration{stale: stale})
 			}
 			result := kmsg.NewIncrementalAlterConfigsResponseResource()
 			result.ResourceType, result.ResourceName = asked.ResourceType, asked.ResourceName
@@ -68,11 +68,17 @@ func (h *Handlers) refreshSettings(ctx context.Context) error {
 	return nil
 }
 
-// alter applies the changes to request.Resources[i]. replaces is true if the deletions are the omissions of an
-// AlterConfigs request. stale is the error, if any, from refreshing the metadata. If it is not nil, alter still changes
-// log levels and reloads key stores, but commits no settings.
+// alteration is what all resources of a request have in common.
+type alteration struct {
+	replaces bool // the deletions are the omissions of an AlterConfigs request
+	// stale is the error, if any, from refreshing the metadata. If it is not nil, alter still changes log levels and
+	// reloads key stores, but commits no settings.
+	stale error
+}
+
+// alter applies the changes to request.Resources[i].
 func (h *Handlers) alter(ctx context.Context, c caller, who audit.Who, request *kmsg.IncrementalAlterConfigsRequest,
-	i int, replaces bool, stale error,
+	i int, how alteration,
 ) error {
 	asked := &request.Resources[i]
 	for j := range request.Resources {
@@ -96,17 +102,17 @@ func (h *Handlers) alter(ctx context.Context, c caller, who audit.Who, request *
 	default:
 		err = unsupportedResource(change.Resource)
 	}
-	stated := statedDefaults(h.options.Metadata.Image(), change, replaces)
+	stated := statedDefaults(h.options.Metadata.Image(), change, how.replaces)
 	if err == nil {
 		err = h.checkProtection(ctx, c, change, stated)
 	}
-	if err == nil && replaces {
+	if err == nil && how.replaces {
 		err = h.checkOmissions(ctx, change)
 	}
 	if err == nil && change.Resource == command.ResourceBroker && !request.ValidateOnly {
 		err = h.reloadStores(asked)
 	}
-	if err = cmp.Or(err, stale); err != nil || request.ValidateOnly || len(change.Ops) == 0 {
+	if err = cmp.Or(err, how.stale); err != nil || request.ValidateOnly || len(change.Ops) == 0 {
 		return err
 	}
 	attrs := append([]any{"resource", asked.ResourceType.String() + ":" + asked.ResourceName},

@@ -1,8 +1,8 @@
 package command
 
 import (
-	"slices"
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 

@@ -14,8 +14,10 @@ import (
 
 // The values of Options.SinkRows and Options.EmptyValues.
 const (
-	Envelopes, BareValues = "envelopes", "values"
-	Tombstones, KeepEmpty = "tombstones", "keep"
+	Envelopes  = "envelopes"
+	BareValues = "values"
+	Tombstones = "tombstones"
+	KeepEmpty  = "keep"
 )
 
 var errEmptyValue = errors.New("its value is empty, and the sink writes a tombstone in the same way: pass " +

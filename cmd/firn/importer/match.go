@@ -273,7 +273,7 @@ func (j *job) matchRenamed(ctx context.Context, pages []*page) error {
 	// Files with different names may well share a first row. But one with rejected rows is likely to be corrected.
 	for _, in := range j.unplaced() {
 		in.takeChanged(slices.DeleteFunc(alike[in], func(e storedEntry) bool {
-			unknown := e.first == 0 && e.head == 0
+			unknown := cmp.Or(e.first, e.head) == 0
 			return e.user != nil || unknown || e.reopened().rejected == 0 || j.snapshots || j.rotated
 		}))
 	}
