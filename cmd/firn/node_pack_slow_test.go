@@ -25,15 +25,17 @@ func TestACopyOfPlainAndPackedObjectsIsRestored(t *testing.T) {
 	if got := firn(t, "", "tier", "copy", "--data-dir", n.dir, "--set", "firn.object.store="+n.store(), "--to", "file://"+copied); got.status != 0 {
 		t.Fatal(got.err)
 	}
-	for name, bucket := range map[string]string{
-		"the copy": copied, "a checkpoint that predates packing": recordedBucket(t, "packed-after-checkpoint"),
+	for name, from := range map[string]struct{ bucket, packs string }{
+		"the copy": {copied, "1 object packed"},
+		// Its packed object predates columns, so it is packed again.
+		"a checkpoint that predates packing": {recordedBucket(t, "packed-after-checkpoint"), "2 objects packed"},
 	} {
-		restored := newPackingNode(t, bucket)
+		restored := newPackingNode(t, from.bucket)
 		if _, err := node.Restore(t.Context(), restored.cfg, node.Dependencies{}, node.RestoreOptions{}); err != nil {
 			t.Fatalf("from %s: %v", name, err)
 		}
 		restored.started(t).ok(t, "", "topic alter flights -c firn.remote.pack=true")
-		restored.api(t, "tier pack flights", 0, "1 object packed")
+		restored.api(t, "tier pack flights", 0, from.packs)
 		if got := restored.ok(t, "", "consume flights"); got != flightLines(1)+flightLines(2) {
 			t.Errorf("from %s: %d other bytes", name, len(got))
 		}
