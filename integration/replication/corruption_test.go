@@ -242,7 +242,8 @@ func TestCorruptReplicaIsAvoidedByUncleanElectionAfterPowerLoss(t *testing.T) {
 		c.Sleep(5 * time.Second)
 		c.Crash(machine.LoseAllUnsynced, 1, 2, 3)
 		c.FlipByteOfT(1, testbed.InFirstRecord)
-		c.Begin(1, 2, 3)
+		c.Begin(2, 3)
+		c.Begin(1) // if it reported its log while the others were in the ISR, the controller would elect one itself
 		c.Sleep(time.Minute)
 		testbed.Must(t, c.Elect(kadm.ElectLiveReplica, "t"))
 		c.AwaitInSync("t")
