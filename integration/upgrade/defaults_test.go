@@ -5,10 +5,7 @@ package upgrade
 import (
 	"context"
 	"testing"
-	"time"
 
-	"github.com/firnlog/firn/admin/view"
-	"github.com/firnlog/firn/cmd/firn/httpapi"
 	"github.com/firnlog/firn/internal/feature"
 )
 
@@ -59,21 +56,8 @@ func (f *fleet) rollUnderLoads(binary string, replicated []*load, single *load) 
 		for _, l := range replicated {
 			l.goesOn()
 		}
-		f.awaitRestorePoint(single.user, id)
+		single.awaitRestorePoint(f.nodes[id-1].HTTP)
 	}
-}
-
-// awaitRestorePoint waits until a node reports a complete restore point that is newer than the call.
-func (f *fleet) awaitRestorePoint(u *user, id int) {
-	f.t.Helper()
-	since := time.Now()
-	u.await("the backup has a new restore point", func(ctx context.Context) bool {
-		var status view.TierStatus
-		waited := time.Since(since).Milliseconds()
-		err := httpapi.Get(ctx, f.nodes[id-1].HTTP, view.PathTier, &status)
-		return err == nil && status.Risk != nil && status.Risk.Backup.Enabled && status.Risk.Backup.Objects > 0 &&
-			status.Risk.Backup.CompleteAgeMs >= 0 && status.Risk.Backup.CompleteAgeMs < waited
-	})
 }
 
 func (u *user) expectReplicas(topic string, want int) {

@@ -73,6 +73,7 @@ func testClusterUpgrade(t *testing.T, dir string) {
 		n.expectArchived("of today")
 	}
 	nodes[0].awaitCheckpoints(nodes[0].HTTPAddr())
+	nodes[0].awaitRestorePoint(nodes[0].HTTPAddr()) // the archive's own is too old for a restore without consent
 	stopAll(t, nodes)
 }
 

@@ -176,6 +176,19 @@ func (u *user) awaitCheckpoints(address string) {
 	}
 }
 
+// awaitRestorePoint waits until a node reports a complete restore point that is newer than the call.
+func (u *user) awaitRestorePoint(address string) {
+	u.t.Helper()
+	since := time.Now()
+	u.await("the backup has a new restore point", func(ctx context.Context) bool {
+		var status view.TierStatus
+		waited := time.Since(since).Milliseconds()
+		err := httpapi.Get(ctx, address, view.PathTier, &status)
+		return err == nil && status.Risk != nil && status.Risk.Backup.Enabled && status.Risk.Backup.Objects > 0 &&
+			status.Risk.Backup.CompleteAgeMs >= 0 && status.Risk.Backup.CompleteAgeMs < waited
+	})
+}
+
 // describe asks for topics, all if none is named, past the client's cache.
 func (u *user) describe(ctx context.Context, topics ...string) *kmsg.MetadataResponse {
 	request := kmsg.NewPtrMetadataRequest()
