@@ -96,6 +96,26 @@ func TestALineThatDisappearsKeepsItsRetention(t *testing.T) {
 	}
 }
 
+// A variable or a --set flag overrides the line of a sample file, and is then forgotten.
+func TestAnOverrideThatDisappearsKeepsItsRetention(t *testing.T) {
+	const sample = "log.retention.hours=168"
+	for _, voters := range []int{1, 3} {
+		t.Run(fmt.Sprint("voters=", voters), func(t *testing.T) {
+			testbed.InCluster(t, 1, voters, append(quickRetention(), sample), func(c *testbed.Cluster) {
+				c.Member(1).Settings = []string{"log.retention.hours=-1"}
+				c.Begin(c.Voters...)
+				oldRecord(c, voters, year)
+				c.Member(1).Settings = nil
+				c.Restart(1)
+				expectRecord(c, true)
+				c.Member(1).Settings = []string{sample}
+				c.Restart(1)
+				expectRecord(c, voters > 1) // only broker 1 has stated it
+			})
+		})
+	}
+}
+
 func TestTheLimitOfOneBrokerAppliesToNone(t *testing.T) {
 	for _, limit := range []string{"log.retention.bytes=0", "log.retention.minutes=1"} {
 		t.Run(limit, func(t *testing.T) {

@@ -102,6 +102,11 @@ func Publish(static BrokerLookup, broker bool) map[string]string {
 			published[derivedPrefix+setting.Name] = value
 		}
 	}
+	for _, name := range Overridable() {
+		if values, explicit := static(Overridden(name)); explicit {
+			published[Overridden(name)] = values
+		}
+	}
 	return published
 }
 

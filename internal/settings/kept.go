@@ -56,23 +56,55 @@ func KeptIn(defaults map[string]string, name string) (kept Kept, recorded bool) 
 	return Kept{Name: DefaultOf(name), Value: value, From: defaults[fromKey], Hidden: hidden}, recorded
 }
 
-// lines returns the synonyms that a broker sets for one of Removing, as NAME=VALUE. The first takes precedence.
+// Overridden returns the name under which a BrokerLookup has the values of a setting that a later source has
+// overridden, such as the file's value under that of a variable. They are separated by spaces.
+func Overridden(name string) string { return "overridden:" + name }
+
+// Overridable returns the broker settings whose overridden values count: all synonyms of Removing.
+func Overridable() (names []string) {
+	for _, name := range Removing() {
+		names = append(names, brokerSynonyms(name)...)
+	}
+	return names
+}
+
+// lines returns the synonyms that a broker sets for one of Removing, as NAME=VALUE, also in sources that another one
+// overrides. The first takes precedence.
 func (b RemovingBroker) lines(name string) (lines []string) {
 	if b.Settings == nil {
 		return nil
 	}
 	for _, synonym := range brokerSynonyms(name) {
 		if value, explicit := b.Settings(synonym); explicit {
-			lines = append(lines, synonym+"="+strings.TrimSpace(value))
+			lines = append(lines, lineOf(synonym, value))
+		}
+		overridden, _ := b.Settings(Overridden(synonym))
+		for value := range strings.FieldsSeq(overridden) {
+			lines = append(lines, lineOf(synonym, value))
 		}
 	}
 	return lines
 }
 
-// hid reports whether a broker's value comes from a line that only the loss of another one has uncovered.
+// lineOf returns a line without spaces, and without commas, which separate the lines in Kept.Hidden.
+func lineOf(name, value string) string {
+	return name + "=" + strings.NewReplacer(",", "+", " ", "").Replace(value)
+}
+
+// hid reports whether a broker's value comes from a line that only the loss of another one has uncovered. An override
+// that now repeats the line below it is a statement.
 func (k Kept) hid(broker RemovingBroker, name string) bool {
 	lines := broker.lines(name)
-	return len(lines) > 0 && slices.Contains(strings.Split(k.Hidden, ","), lines[0])
+	return len(lines) > 0 && count(lines, lines[0]) <= count(strings.Split(k.Hidden, ","), lines[0])
+}
+
+func count(lines []string, wanted string) (n int) {
+	for _, line := range lines {
+		if line == wanted {
+			n++
+		}
+	}
+	return n
 }
 
 // KeepsAny reports whether a cluster has recorded a default that removes records.

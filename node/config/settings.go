@@ -14,9 +14,11 @@ import (
 type Settings struct {
 	values   map[string]settingValue // explicitly configured values, by setting name
 	defaults map[string]string       // defaults that depend on other settings or on the machine
-	notices  []Notice
-	ignored  []string // configured settings that have no effect; see Ignored
-	mistakes []error  // errors that matter only in a multi-node cluster; see Config.CheckQuorum
+	// overridden has the values that later sources have replaced, by the names that settings.Overridden returns.
+	overridden map[string]string
+	notices    []Notice
+	ignored    []string // configured settings that have no effect; see Ignored
+	mistakes   []error  // errors that matter only in a multi-node cluster; see Config.CheckQuorum
 	// outerDataDir is the original value of firn.data.dir if nestDataDir has replaced it with a path inside a log
 	// directory. Otherwise it is empty.
 	outerDataDir string
@@ -55,6 +57,9 @@ type SettingView struct {
 func (s *Settings) Lookup(name string) (value string, explicit bool) {
 	if value, ok := s.values[name]; ok {
 		return value.text, true
+	}
+	if values, ok := s.overridden[name]; ok {
+		return values, true
 	}
 	if value, ok := s.defaults[name]; ok {
 		return value, false
@@ -118,8 +123,22 @@ func (s *Settings) accept(a assignment, all []assignment) error {
 		s.values[password] = settingValue{text: strings.TrimSpace(a.value), origin: a.origin, inFile: true}
 		return nil
 	}
+	s.noteOverridden(a)
 	s.values[a.name] = settingValue{text: strings.TrimSpace(a.value), origin: a.origin}
 	return nil
+}
+
+// noteOverridden remembers the value that an assignment replaces, if the loss of that assignment could remove records.
+func (s *Settings) noteOverridden(a assignment) {
+	earlier, exists := s.values[a.name]
+	if !exists || !slices.Contains(settings.Overridable(), a.name) {
+		return
+	}
+	if s.overridden == nil {
+		s.overridden = map[string]string{}
+	}
+	key := settings.Overridden(a.name)
+	s.overridden[key] = strings.TrimSpace(s.overridden[key] + " " + strings.ReplaceAll(earlier.text, " ", ""))
 }
 
 // leftBlank reports whether a security setting that needs a value is empty, as container templates leave it. It then
