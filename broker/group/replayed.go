@@ -27,3 +27,10 @@ func Replayed(replay *coordinator.Replay, ends map[string]Ends) (offsets []Commi
 	}
 	return offsets, err
 }
+
+// ReplayedCommits passes the record of each committed offset of a replayed journal to visit.
+func ReplayedCommits(replay *coordinator.Replay, visit func(key, value []byte) error) error {
+	return replay.Scan(records.Prefix(records.OffsetCommit), func(key []byte, entry coordinator.Entry) error {
+		return visit(key, entry.Value)
+	})
+}

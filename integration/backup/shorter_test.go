@@ -79,6 +79,46 @@ func TestShorterLogTakesTheRestOfItsBackup(t *testing.T) {
 	})
 }
 
+func TestShorterLogDoesNotReuseTheOffsetsAfterItsBackup(t *testing.T) {
+	withOnlyReplica(t, nil, func(c *testbed.Cluster, id int) {
+		producer := newProducer(c)
+		send(c, producer, 0, "a")
+		c.Sleep(aPoint)
+		disks := c.Members[id].Disks.Clone(machine.LoseNothing, c.Random)
+		send(c, producer, 1, "b")
+		c.Sleep(aPoint)
+		lost := send(c, producer, 2, "c")
+		c.Crash(machine.LoseNothing, id)
+		c.Members[id].Disks = disks
+		c.Begin(id)
+		if next := send(c, newProducer(c), 0, "d"); next <= lost {
+			c.Errorf("a new record has offset %d, and a lost one had %d", next, lost)
+		}
+		testbed.ExpectEqual(c.T, "records", committed(c, "t", 0), "a b d")
+		expectNothingSetAside(c)
+	})
+}
+
+// The backup replaces the batches of __consumer_offsets with a snapshot every ten minutes.
+func TestShorterLogOfCommitsTakesThemFromASnapshot(t *testing.T) {
+	inCluster(t, 1, []string{"firn.tier.checkpoint.interval.ms=3600000"}, func(c *testbed.Cluster) {
+		create(c, "t", 1)
+		write(c, c.Client(), "t", 0, "a b c d e")
+		c.CommitOffsets("early", "t", 1)
+		c.CommitOffsets("late", "t", 1)
+		goBack := snapshot(c, 1)
+		c.CommitOffsets("early", "t", 2)
+		c.CommitOffsets("late", "t", 3)
+		c.Sleep(11 * time.Minute)
+		c.CommitOffsets("late", "t", 4)
+		goBack()
+		c.Begin(1)
+		c.ExpectOffset("early", "t", 2)
+		c.ExpectOffset("late", "t", 4)
+		expectNothingSetAside(c)
+	})
+}
+
 func TestShorterLogTakesItsBackupAfterAPowerLoss(t *testing.T) {
 	withOnlyReplica(t, []string{"firn.log.flush.policy=os"}, func(c *testbed.Cluster, id int) {
 		write(c, c.Client(), "t", 0, "a b c")

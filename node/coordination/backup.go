@@ -72,10 +72,8 @@ func (r *Replay) Apply(partition int32, batches []byte) error {
 // Groups implements restore.Replay.
 func (r *Replay) Groups(partition int32, committing []backup.Producer, caps []backup.Cap,
 ) ([]checkpoint.Group, error) {
-	for _, producer := range committing {
-		if err := r.journals[partition].Commit(producer.ID); err != nil {
-			return nil, err
-		}
+	if err := r.commit(partition, committing); err != nil {
+		return nil, err
 	}
 	ends := make(map[string]group.Ends, len(caps))
 	for _, one := range caps {
@@ -84,4 +82,29 @@ func (r *Replay) Groups(partition int32, committing []backup.Producer, caps []ba
 	offsets, err := group.Replayed(r.journals[partition], ends)
 	slices.SortStableFunc(offsets, func(a, b group.Committed) int { return cmp.Compare(a.Group, b.Group) })
 	return byGroup(offsets), err
+}
+
+// Commits implements backup.Commits for a Replay that is still empty.
+func (r *Replay) Commits(snapshot, batches []byte, committing []backup.Producer, visit func(key, value []byte) error,
+) error {
+	const partition = 0 // any
+	if err := r.Start(partition, snapshot); err != nil {
+		return err
+	}
+	if err := r.Apply(partition, batches); err != nil {
+		return err
+	}
+	if err := r.commit(partition, committing); err != nil {
+		return err
+	}
+	return group.ReplayedCommits(r.journals[partition], visit)
+}
+
+func (r *Replay) commit(partition int32, committing []backup.Producer) error {
+	for _, producer := range committing {
+		if err := r.journals[partition].Commit(producer.ID); err != nil {
+			return err
+		}
+	}
+	return nil
 }

@@ -40,7 +40,10 @@ type CatchUp struct {
 	Logs     *storage.Manager
 	Config   func(*image.Image, *image.Topic) storage.Config
 	Recall   storage.Recall
+	Commits  Commits
 	MayWrite func(context.Context) error // as in Options
+	// Ceilings returns a function that gives the first offset that no client has seen, for a log that has reached one.
+	Ceilings func(context.Context) (func(id kafka.TopicIDPartition, reached int64) int64, error)
 }
 
 // onlyLog is the log of a partition's only replica.
@@ -91,7 +94,9 @@ func (c *CatchUp) run(ctx context.Context) error {
 	if err := c.advanceMetadata(ctx, logs); err != nil {
 		return err
 	}
-	err = c.take(ctx, point, shorter)
+	continued := slices.DeleteFunc(slices.Clone(shorter), (*onlyLog).endsBeforeSnapshot)
+	replaced := slices.DeleteFunc(shorter, func(l *onlyLog) bool { return !l.endsBeforeSnapshot() })
+	err = errors.Join(c.raiseCeilings(ctx, logs), c.take(ctx, point, continued), c.takeCommits(ctx, point, replaced))
 	for _, l := range logs {
 		if l.err == nil {
 			l.err = l.commitDecided(point.Committing)
@@ -192,6 +197,28 @@ func (c *CatchUp) advanceMetadata(ctx context.Context, logs []*onlyLog) error {
 	return nil
 }
 
+// raiseCeilings keeps the logs from reusing the offsets of the records after the restore point. One shorter log shows
+// that the disk has gone back, so any of them may have had such records.
+func (c *CatchUp) raiseCeilings(ctx context.Context, logs []*onlyLog) error {
+	ceilingOf, err := c.Ceilings(ctx)
+	if err != nil {
+		return fmt.Errorf("read the high watermarks in the newest checkpoint: %w", err)
+	}
+	for _, l := range logs {
+		if l.entry.Kind != Records {
+			continue
+		}
+		tier := c.tierOf(l)
+		ceiling := ceilingOf(l.id, max(l.from, l.entry.End, tier.End, tier.Ceiling))
+		_, err := c.Propose(ctx, command.RaiseCeiling{Partition: l.id, LeaderEpoch: l.epoch, Ceiling: ceiling})
+		if err != nil {
+			return fmt.Errorf("skip the offsets that %s may have used: %w", l.TopicPartition(), err)
+		}
+		watchdog.Progress(ctx)
+	}
+	return nil
+}
+
 // repeatsEpoch reports whether this broker would continue to lead in an epoch that the backup has seen.
 func (c *CatchUp) repeatsEpoch(l *onlyLog) bool {
 	p, found := c.Image().PartitionByID(l.id)
@@ -216,10 +243,7 @@ func (c *CatchUp) take(ctx context.Context, point *Point, logs []*onlyLog) error
 			}
 			return nil
 		},
-		Damage: func(damage *DamageError) error {
-			c.Logger.Error("failed to read an object of the backup", "err", damage)
-			return nil
-		},
+		Damage: c.logDamage,
 	})
 	for _, l := range logs {
 		if l.err == nil && l.reached < l.entry.End {
@@ -227,6 +251,11 @@ func (c *CatchUp) take(ctx context.Context, point *Point, logs []*onlyLog) error
 		}
 	}
 	return err
+}
+
+func (c *CatchUp) logDamage(damage *DamageError) error {
+	c.Logger.Error("failed to read an object of the backup", "err", damage)
+	return nil
 }
 
 var errDiverged = errors.New("it has other records at the same offsets")
