@@ -33,7 +33,8 @@ type handlers struct{ acts int }
 func serverWith(a Access) (*Server, *handlers) {
 	options, parts := newServer(&fakeMetadata{}, nil, true).options, &handlers{}
 	act := call.JSON(func(r *http.Request, _ *call.Caller) (request view.PinRequest, err error) {
-		if parts.acts++; r.Method == http.MethodPost {
+		parts.acts++
+		if r.Method == http.MethodPost {
 			err = call.Read(r, &request)
 		}
 		return request, err

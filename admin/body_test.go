@@ -32,7 +32,8 @@ func TestAHandlerCannotReadALargeBodyWithoutAuthorizing(t *testing.T) {
 		}
 		request := httptest.NewRequest(http.MethodPost, "/new", strings.NewReader(strings.Repeat(" ", 1<<20)))
 		request.Header.Set("Authorization", "bearer nobody")
-		if s.routes().ServeHTTP(httptest.NewRecorder(), request); handler.read == 0 || handler.read > 16<<10 {
+		s.routes().ServeHTTP(httptest.NewRecorder(), request)
+		if handler.read == 0 || handler.read > 16<<10 {
 			t.Errorf("own listener %t: the handler read %d bytes", ownListener, handler.read)
 		}
 	}

@@ -15,7 +15,8 @@ func TestClusterHeaderTakesEitherSpelling(t *testing.T) {
 	for id, rejected := range map[string]bool{own.String(): false, own.Hex(): false, other.String(): true, other.Hex(): true} {
 		request, response := httptest.NewRequest(http.MethodGet, "/", http.NoBody), httptest.NewRecorder()
 		request.Header.Set(httpaddr.ClusterHeader, id)
-		if handler.ServeHTTP(response, request); (response.Code == http.StatusMisdirectedRequest) != rejected {
+		handler.ServeHTTP(response, request)
+		if (response.Code == http.StatusMisdirectedRequest) != rejected {
 			t.Errorf("%s: status %d", id, response.Code)
 		}
 	}

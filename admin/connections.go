@@ -165,7 +165,8 @@ func (c *limitedConn) setCost(cost int64) error {
 func (c *limitedConn) setState(state http.ConnState) {
 	c.listener.mu.Lock()
 	defer c.listener.mu.Unlock()
-	if c.state = state; state == http.StateIdle {
+	c.state = state
+	if state == http.StateIdle {
 		_ = c.setCost(0) // lowering the cost cannot fail
 	}
 }

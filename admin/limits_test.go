@@ -59,11 +59,13 @@ func TestHandshakesOfOneHostWaitForTheirPlaces(t *testing.T) {
 			go tls.Client(dial("busy"), slow).HandshakeContext(t.Context())
 		}
 		go tls.Client(dial("other"), slow).HandshakeContext(t.Context())
-		if synctest.Wait(); answered.Load() != places+1 {
+		synctest.Wait()
+		if answered.Load() != places+1 {
 			t.Errorf("%d handshakes are under way", answered.Load())
 		}
 		close(goOn)
-		if synctest.Wait(); answered.Load() != places+4 {
+		synctest.Wait()
+		if answered.Load() != places+4 {
 			t.Errorf("%d handshakes in all: places are not given back", answered.Load())
 		}
 	})
@@ -101,7 +103,8 @@ func TestAnAnswerMayTakeLongButMustBeTaken(t *testing.T) {
 			givenUp.Store(true)
 		})
 		io.WriteString(inMemory(t, s)("client"), "GET / HTTP/1.1\r\nHost: localhost\r\n\r\n")
-		if time.Sleep(responseTimeout + time.Second); !givenUp.Load() {
+		time.Sleep(responseTimeout + time.Second)
+		if !givenUp.Load() {
 			t.Error("the answer is still held")
 		}
 	})

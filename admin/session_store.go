@@ -71,7 +71,8 @@ func (s *sessionStore) makeRoom(limit int, counts func(session) bool) {
 		if !now.Before(one.Expires) {
 			delete(s.sessions, k)
 		} else if counts(one) {
-			if count++; count == 1 || one.number < s.sessions[oldest].number {
+			count++
+			if count == 1 || one.number < s.sessions[oldest].number {
 				oldest = k
 			}
 		}

@@ -57,7 +57,8 @@ func (p *page) expect(route, body string, status int, words string) {
 		p.t.Errorf("%s: %d %v %s, want %d and %q", route, got.Code, got.Header(), got.Body, status, words)
 	}
 	for _, cookie := range got.Result().Cookies() {
-		if p.cookie = cookie; cookie.MaxAge < 0 {
+		p.cookie = cookie
+		if cookie.MaxAge < 0 {
 			p.cookie = nil
 		}
 	}

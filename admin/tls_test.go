@@ -34,7 +34,8 @@ func TestCertificatesNameCallersAndAreRenewed(t *testing.T) {
 	})
 	closed := make(chan struct{}, 16)
 	s.server.ConnState = func(conn net.Conn, state http.ConnState) {
-		if s.noteHandshake(conn, state); state == http.StateClosed {
+		s.noteHandshake(conn, state)
+		if state == http.StateClosed {
 			closed <- struct{}{}
 		}
 	}
@@ -70,7 +71,8 @@ func TestCertificatesNameCallersAndAreRenewed(t *testing.T) {
 	if _, err := as(other.Issue("viewer").TLS()).Get(url + view.PathTier); err == nil {
 		t.Fatal("a certificate of another CA is taken")
 	}
-	if <-closed; !strings.Contains(logged.String(), "unknown authority") {
+	<-closed
+	if !strings.Contains(logged.String(), "unknown authority") {
 		t.Errorf("the log does not say why the handshake failed: %s", &logged)
 	}
 	viewer := as(ca.Issue("viewer").TLS())

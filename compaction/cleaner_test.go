@@ -215,7 +215,8 @@ func TestAnUncleanableRemoteCopyIsForgottenByAFormerLeader(t *testing.T) {
 			time.Sleep(time.Second)
 			asLeader := p.SetAside()
 			lost.Store(1)
-			if time.Sleep(2 * repairWait); len(asLeader) != 1 || len(p.SetAside()) != 0 {
+			time.Sleep(2 * repairWait)
+			if len(asLeader) != 1 || len(p.SetAside()) != 0 {
 				t.Errorf("uncleanable as the leader: %v, and afterwards: %v", asLeader, p.SetAside())
 			}
 		})

@@ -46,7 +46,8 @@ func TestVotersSwapIPAddressesBeforeDNSFollows(t *testing.T) {
 					dns.Store(name, ips[id])
 				}
 			}
-			if ips[7] = "broker"; round == 0 {
+			ips[7] = "broker"
+			if round == 0 {
 				publish()
 			}
 			c.restartAll(func(id kafka.BrokerID) network.Network { return resolving{c.memory.Host(ips[id]), dns} },

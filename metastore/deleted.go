@@ -238,7 +238,8 @@ func (t *transition) consumeLast(tp kafka.TopicIDPartition, deletedIn kafka.Lead
 		key := uploadKey(keyGarbage, tp, upload)
 		if value := t.get(key); value != nil {
 			garbage, err := parseGarbage(key, value)
-			if t.note(err); garbage.Kind == command.LapsedUpload && garbage.LeaderEpoch > deletedIn {
+			t.note(err)
+			if garbage.Kind == command.LapsedUpload && garbage.LeaderEpoch > deletedIn {
 				lapsed = append(lapsed, key)
 				continue
 			}

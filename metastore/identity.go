@@ -171,7 +171,8 @@ func (s *Store) listed() []quorum.Voter {
 			if !known {
 				continue
 			}
-			if voter.ID = id; id == s.options.NodeID {
+			voter.ID = id
+			if id == s.options.NodeID {
 				voter.Address = cmp.Or(s.options.Cluster.OwnAddress, voter.Address)
 			}
 		}

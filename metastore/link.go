@@ -76,7 +76,8 @@ func (t *transition) changeLink(cmd command.ChangeLink) error {
 			}
 			return partitions
 		})
-		if next.Link = nil; change.Link != nil {
+		next.Link = nil
+		if change.Link != nil {
 			next.Link = new(*change.Link)
 			next.Link.Revision = t.index
 			next.Link.Erased = next.Link.Erased || topic.Link != nil && topic.Link.Erased ||

@@ -49,7 +49,8 @@ func (r *Recovery) SetDeleted(found command.RestoredTopic, deletion command.Dele
 				return fmt.Errorf("partition %d of the deleted topic %q: %w", i, found.Name, err)
 			}
 			partition := &image.Partition{Leader: kafka.NoBroker, Epoch: max(p.LeaderEpoch, topic.FirstEpoch)}
-			if partition.Tier = t.restoredTier(p); p.Tiered && uploaders[i] != nil {
+			partition.Tier = t.restoredTier(p)
+			if p.Tiered && uploaders[i] != nil {
 				tier, upload := partition.Tier, &uploads[i]
 				tier.EndEpoch, tier.EndsInEpochZero = max(upload.EndEpoch, 0), upload.EndEpoch == 0
 				tier.Undo = t.restoredUndo(&command.RestoredPartition{Start: p.Start, Undo: upload.Undo}, math.MaxInt64)

@@ -77,7 +77,8 @@ func (t *transition) lose(topic *image.Topic, lost []kafka.BrokerID, left []*ima
 			}
 			changed = append(changed, i)
 			p := image.Change(partitions, i)
-			if keepOthers(p, isLost); len(p.Replicas) > 0 {
+			keepOthers(p, isLost)
+			if len(p.Replicas) > 0 {
 				continue
 			}
 			place := placeInTurn(left, turn)

@@ -115,7 +115,8 @@ func (c *cluster) afterwards(disk *vfs.MemFS) string {
 	})
 	outcome := "refused"
 	if err == nil {
-		if outcome = "old"; s.end() >= indexJump {
+		outcome = "old"
+		if s.end() >= indexJump {
 			outcome = "new"
 		}
 		if _, found := s.Image().Topic("events"); !found {

@@ -44,7 +44,8 @@ func (r *Recovery) SetTopic(found command.RestoredTopic, lost []kafka.BrokerID) 
 			}
 			return partitions
 		})
-		if next.Configs = found.Configs; len(found.Origins) > 1 {
+		next.Configs = found.Configs
+		if len(found.Origins) > 1 {
 			next.Origins = found.Origins
 		}
 		wanted := max(topic.WantedReplicas(), int(found.ReplicationFactor))
@@ -66,7 +67,8 @@ func (t *transition) topicWithoutLogs(id kafka.TopicID, name string) *image.Topi
 	topic := &image.Topic{ID: id, Name: name}
 	if deleted, found := t.image.Deleted(id); found {
 		groups := t.savedGroups(id)
-		if t.purgeDeleted(deleted, 0); !deleted.Topic.Attached() {
+		t.purgeDeleted(deleted, 0)
+		if !deleted.Topic.Attached() {
 			topic.FirstEpoch, topic.FormerNames = deleted.NextEpoch(), formerNames(deleted, name)
 		}
 		t.storeSaved(id, groups)

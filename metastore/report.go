@@ -123,7 +123,8 @@ func (r *reporter) findLeader(ctx context.Context) (leader quorum.Voter, cause s
 		asking.Go(func() {
 			got := &responses[i]
 			got.by, got.said, got.err = s.greet(ctx, got.address)
-			if r.checkCluster(got.err); got.leader().Address != "" {
+			r.checkCluster(got.err)
+			if got.leader().Address != "" {
 				enough()
 			}
 		})

@@ -59,7 +59,8 @@ func topicCommands() map[string][]command.Command {
 		var ops []command.ConfigOp
 		for _, op := range strings.Fields(change) {
 			name, value, set := strings.Cut(op, "=")
-			if ops = append(ops, command.ConfigOp{Name: name}); set {
+			ops = append(ops, command.ConfigOp{Name: name})
+			if set {
 				ops[len(ops)-1].Value = &value
 			}
 		}

@@ -214,7 +214,8 @@ func TestTheManifestAndGarbageCanBeRead(t *testing.T) {
 		} {
 			var got []command.Garbage
 			for piece, err := range n.store.GarbageFrom(first) {
-				if got = append(got, piece); err == nil {
+				got = append(got, piece)
+				if err == nil {
 					break
 				}
 			}

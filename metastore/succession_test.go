@@ -41,7 +41,8 @@ func TestACallToAReplacedLeaderEndsUnlessThatRespondsSoon(t *testing.T) {
 					time.Sleep(time.Millisecond)
 				}
 				time.Sleep(formerLeaderTimeout)
-				if synctest.Wait(); (len(result) == 1) != silent {
+				synctest.Wait()
+				if (len(result) == 1) != silent {
 					t.Errorf("the call has ended: %t", !silent)
 				}
 				if stuck {

@@ -163,7 +163,8 @@ func TestTheLeaderOfTwoVotersIsRemovedDespiteTwoFaults(t *testing.T) {
 				if c.votes(removed) != 1 || c.votes(3-removed) != 2 {
 					t.Fatalf("the removed node has %d voters, the other one %d", c.votes(removed), c.votes(3-removed))
 				}
-				if healed.Store(true); restarts {
+				healed.Store(true)
+				if restarts {
 					c.crash(removed)
 					c.start(removed)
 				}

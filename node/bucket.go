@@ -120,7 +120,8 @@ func (h *history) openOwnBucket(ctx context.Context, parts *lifecycle.Parts, b *
 // verifySoon schedules a verification of the bucket and the backup. A single node's first ownership check can call it
 // before the verifier exists, so it also records the request in h.unverified.
 func (h *history) verifySoon() {
-	if h.unverified = true; h.verifier != nil {
+	h.unverified = true
+	if h.verifier != nil {
 		h.verifier.Schedule()
 	}
 	if service := h.backup.Load(); service != nil {

@@ -33,7 +33,8 @@ func TestHTTPBeyondLoopbackChangesNothingByDefault(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if got.Body.Close(); got.StatusCode != want {
+			got.Body.Close()
+			if got.StatusCode != want {
 				t.Errorf("%q: status %d, want %d", settings, got.StatusCode, want)
 			}
 		})

@@ -125,7 +125,8 @@ func inspectReplica(p *replica.Partition) Replica {
 	if err == nil {
 		err = log.Err()
 	}
-	if r.Err = err; err == nil {
+	r.Err = err
+	if err == nil {
 		r.partition, r.log = p, log
 		r.LogStart, r.LocalStart, r.LastStable = log.LogStartOffset(), log.LocalLogStartOffset(), log.LastStableOffset()
 		r.HighWatermark, r.Flushed, r.End = log.HighWatermark(), log.FlushedOffset(), log.EndOffset()

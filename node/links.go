@@ -80,10 +80,12 @@ func examineLog(ctx context.Context, partition *replica.Partition, report *link.
 	if err := partition.CheckDiscard(); err != nil {
 		report.Discard = err.Error()
 	}
-	if report.LastEpoch = kafka.NoLeaderEpoch; report.Start >= report.End {
+	report.LastEpoch = kafka.NoLeaderEpoch
+	if report.Start >= report.End {
 		return nil
 	}
-	if report.LastEpoch = log.EpochAt(report.End - 1); !lastBatch {
+	report.LastEpoch = log.EpochAt(report.End - 1)
+	if !lastBatch {
 		return nil
 	}
 	read, err := partition.ReadBatch(ctx, report.End-1)

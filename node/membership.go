@@ -148,7 +148,8 @@ func (m *membership) run(parts *lifecycle.Parts) {
 			m.notifyController(ctx, m.member.Left)
 		case <-ctx.Done():
 		}
-		if <-ctx.Done(); controlled {
+		<-ctx.Done()
+		if controlled {
 			m.notifyController(context.WithoutCancel(ctx), m.member.Left)
 		}
 		return nil

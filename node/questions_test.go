@@ -64,7 +64,8 @@ func TestBrokersAskEachOther(t *testing.T) {
 		waited, begun := make(chan error), time.Now()
 		go func() { _, err := brokers.Call(ctx, 2, '0', []byte("wait")); waited <- err }()
 		synctest.Wait()
-		if told(); time.Since(begun) > 10*time.Millisecond {
+		told()
+		if time.Since(begun) > 10*time.Millisecond {
 			t.Errorf("a slow question held up another for %v", time.Since(begun))
 		}
 		if err := <-waited; !errors.Is(err, context.DeadlineExceeded) || time.Since(begun) != rpc.DefaultTimeout {

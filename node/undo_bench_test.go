@@ -72,7 +72,8 @@ func BenchmarkUndoTopic(b *testing.B) {
 			records[i] = &kgo.Record{Topic: topic.Name, Partition: int32(i), Value: []byte("v")}
 		}
 		must(client.ProduceSync(b.Context(), records...).FirstErr())
-		if end++; records[0].Offset != end-1 {
+		end++
+		if records[0].Offset != end-1 {
 			b.Fatalf("the record has offset %d, want %d", records[0].Offset, end-1)
 		}
 	}
@@ -87,7 +88,8 @@ func BenchmarkUndoTopic(b *testing.B) {
 		b.StartTimer()
 		response, err := http.Post("http://"+n.HTTPAddr()+view.PathUndoTopic+"/years", "application/json", nil)
 		must(err)
-		if must(response.Body.Close()); response.StatusCode != http.StatusOK {
+		must(response.Body.Close())
+		if response.StatusCode != http.StatusOK {
 			b.Fatal(response.Status)
 		}
 		write()

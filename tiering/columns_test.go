@@ -135,7 +135,8 @@ func TestAnUploadThatRunsOutOfTimeForColumnsIsFinishedLater(t *testing.T) {
 		r := b.repacker(keptForEver(), nil)
 		go func() { _ = r.RunPostponed(t.Context(), postponed, func() int64 { return 0 }) }()
 		b.sleep(25 * time.Minute)
-		if b.expectCodecs("c"); b.tierState().Bytes >= before {
+		b.expectCodecs("c")
+		if b.tierState().Bytes >= before {
 			t.Errorf("the object had %d bytes, and has %d", before, b.tierState().Bytes)
 		}
 		b.expectSame(batches)

@@ -78,7 +78,8 @@ func TestAnErrorAtAnyStepOfARewriteIsGotOver(t *testing.T) {
 			b, whole := sunk(t, 12)
 			count := 0
 			err := b.rewrite(first, end, func(string) error {
-				if count++; count == number {
+				count++
+				if count == number {
 					return errInjected
 				}
 				return nil

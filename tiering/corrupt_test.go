@@ -25,7 +25,8 @@ func withCorruptBatch(t *testing.T, corrupt int) (b *broker, batches [][]byte) {
 	b = start(t, newDisks(t), s)
 	b.bucket.SetRules(objectstoretest.Rule{When: objectstoretest.Always(), Then: objectstoretest.Refuse()})
 	for i := range 15 {
-		if b.produce(2, 0); i%3 == 2 {
+		b.produce(2, 0)
+		if i%3 == 2 {
 			b.seal()
 		}
 	}

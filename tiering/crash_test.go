@@ -295,7 +295,8 @@ func TestAFailedReadOfALocalFileIsGotOver(t *testing.T) {
 					if !armed || op.Kind != vfs.OpRead && op.Kind != vfs.OpOpen {
 						return nil
 					}
-					if reads++; reads == number {
+					reads++
+					if reads == number {
 						hit = true
 						return vfs.ErrInjected
 					}

@@ -63,7 +63,8 @@ func (m *Manager) finishDeleted(ctx context.Context) {
 	defer u.group.Wait()
 	for {
 		var again <-chan time.Time
-		if u.look(ctx); len(u.states) > 0 {
+		u.look(ctx)
+		if len(u.states) > 0 {
 			again = time.After(parkedInterval)
 		}
 		select {
@@ -196,7 +197,8 @@ func (m *Manager) attempt(ctx context.Context, deleted *image.DeletedTopic, last
 			return err
 		}
 	}
-	if last.Log = log; !uploads {
+	last.Log = log
+	if !uploads {
 		return nil
 	}
 	return m.uploader.UploadLast(ctx, last, random)

@@ -107,7 +107,8 @@ func (b *broker) fetchCommitted(offset, end int64) []outcome {
 		for data := append([]byte(nil), result.Data...); len(data) > 0; {
 			batch, rest, err := record.Next(data)
 			must(b.t, err)
-			if data = rest; filter.Visible(batch) {
+			data = rest
+			if filter.Visible(batch) {
 				visible = append(visible, batch)
 			}
 		}

@@ -46,7 +46,8 @@ func runMerger(t testing.TB, options merge.Options, partition merge.Partition, r
 	options.Logger, options.BrokerID, options.Interval = slog.New(slog.DiscardHandler), testBroker, time.Millisecond
 	options.MaxBytes = func() int64 { return 64 << 20 }
 	options.Partitions = func() []merge.Partition {
-		if rounds--; rounds < 0 {
+		rounds--
+		if rounds < 0 {
 			stop()
 		}
 		return []merge.Partition{partition}

@@ -80,7 +80,8 @@ func (b *broker) expectVersions(want string) {
 	got := ""
 	for _, entry := range b.entries() {
 		trailer := get[segment.Trailer](b.t)(segment.ParseTrailer(b.object(b.tree().Key(entry).String())))
-		if got += string('0' + trailer.Version); entry.IsPacked() != (trailer.Version == 2) {
+		got += string('0' + trailer.Version)
+		if entry.IsPacked() != (trailer.Version == 2) {
 			b.t.Errorf("an object of version %d has the entry %+v", trailer.Version, entry)
 		}
 	}
@@ -387,7 +388,8 @@ func TestAFailureAtAnyStepOfPackingLosesNothing(t *testing.T) {
 			b, batches := startMixed(t)
 			steps := 0
 			log := get[*rewrite.Log](t)(b.rewriter(func(string) error {
-				if steps++; steps == failing {
+				steps++
+				if steps == failing {
 					return syscall.EIO
 				}
 				return nil

@@ -39,7 +39,8 @@ func TestUploadsDownloadsAndRewritesOutlastTheirTimeoutsOnASlowLink(t *testing.T
 				result.Release()
 				break
 			}
-			if b.sleep(time.Minute); polls == 120 {
+			b.sleep(time.Minute)
+			if polls == 120 {
 				t.Fatalf("after two hours: %v", err)
 			}
 		}

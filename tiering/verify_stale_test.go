@@ -124,7 +124,8 @@ func (o *otherGarbage) GarbageFrom(first command.CollectedObject) iter.Seq2[comm
 		other := command.Garbage{Partition: eventsID, Kind: command.ExpiredTree, To: 1 << 40}
 		other.Partition.Partition++
 		for range 1000 {
-			if o.read++; !yield(other, nil) {
+			o.read++
+			if !yield(other, nil) {
 				return
 			}
 		}

@@ -134,7 +134,8 @@ func countElements(text []byte) (elements int, tooDeep bool) {
 		case ']', '}':
 			top = max(top-1, 1)
 		case '[', '{':
-			if top++; top == len(open) {
+			top++
+			if top == len(open) {
 				return elements, true
 			}
 			open[top] = c

@@ -118,7 +118,8 @@ func TestTheSourceMakesNoMarkupOfText(t *testing.T) {
 		}
 		text, err := os.ReadFile(name)
 		lines := strings.Split(strings.TrimSpace(string(text)), "\n")
-		if files++; len(lines) > maxLines {
+		files++
+		if len(lines) > maxLines {
 			t.Errorf("%s has %d lines, and may have %d", name, len(lines), maxLines)
 		}
 		for number, line := range lines {

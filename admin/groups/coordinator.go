@@ -170,7 +170,8 @@ func (g *described) fetchOffsets(ctx context.Context, c *call.Caller) error {
 	g.committed = offsets{}
 	for _, topic := range answer.Topics {
 		for _, p := range topic.Partitions {
-			if err = cmp.Or(err, call.KafkaError(p.ErrorCode, nil)); p.Offset >= 0 {
+			err = cmp.Or(err, call.KafkaError(p.ErrorCode, nil))
+			if p.Offset >= 0 {
 				g.committed[kafka.TopicPartition{Topic: topic.Topic, Partition: p.Partition}] = p.Offset
 			}
 		}

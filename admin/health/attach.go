@@ -27,7 +27,8 @@ func (j *judge) attachments() {
 			if !topic.Conflict {
 				continue
 			}
-			if skipped.count++; skipped.topics.add(topic.Topic, j.sight.Topic) {
+			skipped.count++
+			if skipped.topics.add(topic.Topic, j.sight.Topic) {
 				skipped.example.Reason = cmp.Or(skipped.example.Reason, topic.Reason)
 			}
 		}

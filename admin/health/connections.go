@@ -109,7 +109,8 @@ func (j *judge) failing(cause FetchCause) (s *subject, leaders []kafka.BrokerID)
 func (j *judge) fetches() {
 	s, rejecting := j.failing(Unauthorized)
 	for _, id := range j.Rejecting {
-		if s.addBroker(j.Node); !slices.Contains(rejecting, id) {
+		s.addBroker(j.Node)
+		if !slices.Contains(rejecting, id) {
 			rejecting = append(rejecting, id)
 		}
 	}

@@ -39,7 +39,8 @@ func (j *judge) surveyPartitions() *survey {
 	}
 	racks := map[string]bool{}
 	for _, broker := range j.Image.Brokers {
-		if s.alive[broker.ID] = !broker.Fenced; broker.Rack != nil {
+		s.alive[broker.ID] = !broker.Fenced
+		if broker.Rack != nil {
 			s.racks[broker.ID], racks[*broker.Rack] = *broker.Rack, true
 		}
 	}
@@ -241,7 +242,8 @@ func extremes(brokers []kafka.BrokerID, of map[kafka.BrokerID]int64, least int64
 	low, high = brokers[0], brokers[0]
 	var sum int64
 	for _, broker := range brokers {
-		if sum += of[broker]; of[broker] < of[low] {
+		sum += of[broker]
+		if of[broker] < of[low] {
 			low = broker
 		} else if of[broker] > of[high] {
 			high = broker

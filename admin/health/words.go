@@ -92,7 +92,8 @@ func (n *names) text(noun string) string {
 	}
 	texts := make([]string, len(n.shown))
 	for i, name := range n.shown {
-		if texts[i] = name; !isPlain(name) {
+		texts[i] = name
+		if !isPlain(name) {
 			texts[i] = `"` + sanitized(name) + `"`
 		}
 	}

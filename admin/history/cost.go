@@ -119,7 +119,8 @@ func (a *API) sumUp(ctx context.Context, topic *image.Topic, l limits) (*tally, 
 		if err = cmp.Or(err, ctx.Err()); err != nil {
 			return nil, err
 		}
-		if items = read; tier == nil { // the partition's tier state was removed meanwhile
+		items = read
+		if tier == nil { // the partition's tier state was removed meanwhile
 			continue
 		}
 		estimate.addTopLevel(tier, items)

@@ -42,7 +42,8 @@ func (t *Tier) garbage(r *http.Request, _ *call.Caller) (shown view.Garbage, err
 	defer cancel()
 	request := []byte{garbageVersion, 0}
 	if r.Method == http.MethodPost {
-		if request[1] = collectNow; r.URL.Query().Get("without_checkpoint") == "true" {
+		request[1] = collectNow
+		if r.URL.Query().Get("without_checkpoint") == "true" {
 			request[1] = collectWithoutCheckpoint
 		}
 	}

@@ -166,7 +166,8 @@ func (t *tally) addExpanded(partition expanded) {
 		s := item.Summary()
 		number := storedMonth(&s)
 		if date, found := partition.dates[s.BaseOffset]; found {
-			if t.estimated = t.estimated || !date.exact; date.newest >= 0 {
+			t.estimated = t.estimated || !date.exact
+			if date.newest >= 0 {
 				number = monthOf(date.newest)
 			} else if i > 0 { // it has only markers, which belong to the records before them
 				number = previous

@@ -74,7 +74,8 @@ func (a *API) promote(r *http.Request, c *call.Caller) (view.LinkPromotion, erro
 	}
 	for _, t := range result.Transactions {
 		ended := describeTransaction(t)
-		if ended.Outcome = "aborted"; t.Committed {
+		ended.Outcome = "aborted"
+		if t.Committed {
 			ended.Outcome = "committed"
 		}
 		shown.Transactions = append(shown.Transactions, ended)

@@ -82,7 +82,8 @@ func (v viewer) framed(ctx context.Context, data, header []byte) view.Content {
 	structured := v.format == "" || v.format == view.FormatJSON
 	if frame, framed := schema.Unframe(data, header); framed && structured && v.schemas {
 		decoded, note := v.decode(ctx, &frame)
-		if content.Note = note; note == "" {
+		content.Note = note
+		if note == "" {
 			content.Format, content.SchemaID = string(decoded.Kind), frame.ID.Number
 			if frame.ID.Number == 0 {
 				content.SchemaGUID = frame.ID.String()

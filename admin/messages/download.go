@@ -163,7 +163,8 @@ func (d *download) summarize(err error) {
 	d.begin()
 	d.noteFields()
 	last := view.DownloadSummary{Records: d.search.Progress().Found, Notes: d.takeNotes(), End: view.EndDone}
-	if last.Where, _ = d.review(); err != nil {
+	last.Where, _ = d.review()
+	if err != nil {
 		last.End, last.Error = view.EndError, err.Error()
 	}
 	_ = http.NewResponseController(d.w).SetWriteDeadline(time.Now().Add(writeTimeout))

@@ -43,7 +43,8 @@ func TestHistogramReadsManifestsOnlyAsDeeplyAsItsSpanNeeds(t *testing.T) {
 func TestHistogramOfARestoredTopicIsNotEstimated(t *testing.T) {
 	var topic image.Topic
 	for clusters, want := range []bool{false, false, true} { // its own objects, an attached cluster's, a restore
-		if topic.Origins = make([]kafka.UUID, clusters); hasOffsetGaps(&topic) != want {
+		topic.Origins = make([]kafka.UUID, clusters)
+		if hasOffsetGaps(&topic) != want {
 			t.Errorf("with objects of %d clusters, want gaps=%v", clusters, want)
 		}
 	}

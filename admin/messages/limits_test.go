@@ -66,7 +66,8 @@ func TestAUserPaysForOneCallInTheNext(t *testing.T) {
 			t.Errorf("alice waits for %v and then %v, bob for %v", first, second, other)
 		}
 		time.Sleep(time.Minute)
-		if read("carol"); len(all.users) != 1 {
+		read("carol")
+		if len(all.users) != 1 {
 			t.Errorf("%d users are kept", len(all.users))
 		}
 	})

@@ -186,7 +186,8 @@ func (r *reading) spans(ctx context.Context) (spans []search.Span, err error) {
 	if err == nil && r.start != startLive {
 		err = r.search.Narrow(ctx, r.log, r.filter.Window, spans)
 	}
-	if r.total = search.Offsets(spans); r.start == startLive {
+	r.total = search.Offsets(spans)
+	if r.start == startLive {
 		r.total = -1
 	}
 	return spans, err
@@ -233,7 +234,8 @@ func (r *reading) progress() view.SearchProgress {
 		progress.At = done.At
 	}
 	if done.Offsets > 0 && r.total > 0 {
-		if progress.TotalBytes = done.Bytes; done.Offsets < r.total {
+		progress.TotalBytes = done.Bytes
+		if done.Offsets < r.total {
 			progress.TotalBytes = done.EstimateBytes(r.total)
 		}
 	}

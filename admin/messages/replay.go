@@ -73,7 +73,8 @@ func (s *service) replay(w http.ResponseWriter, r *http.Request, c *call.Caller)
 	if !p.Preview {
 		c.Audit("messages replayed", "topic", read.topic.Name, "to", p.To, "records", p.done.Records)
 	}
-	if p.done.End = view.EndDone; err != nil {
+	p.done.End = view.EndDone
+	if err != nil {
 		p.done.End, p.done.Error = view.EndError, err.Error()
 	}
 	_ = p.send() // a write error cannot be reported to the client

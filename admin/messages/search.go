@@ -77,7 +77,8 @@ func (a *results) page(ctx context.Context, spans []search.Span) error {
 		order = search.NewestFirst
 	}
 	pager := a.search.Page(spans, order, a.limit)
-	if a.pager, a.rest = pager, pager.Rest; a.evaluator != nil {
+	a.pager, a.rest = pager, pager.Rest
+	if a.evaluator != nil {
 		pager.Evaluated = a.evaluator.Counts
 	}
 	a.between = func(context.Context) error {
@@ -120,7 +121,8 @@ func (a *results) follow(ctx context.Context, spans []search.Span) error {
 				a.keepNewest()
 			}
 		})
-		if a.keepNewest(); err != nil {
+		a.keepNewest()
+		if err != nil {
 			return err
 		}
 	}

@@ -24,7 +24,8 @@ type Stores struct {
 // makes no permission checks. schemaContext is the name of the context to use, or "" to choose one by the topic.
 func (s *Stores) Source(id kafka.UUID, topic, schemaContext string) schema.Source {
 	reader := s.reader(id, nil)
-	if reader.setTopic(topic); schemaContext != "" {
+	reader.setTopic(topic)
+	if schemaContext != "" {
 		reader.topicContext = subjectname.ContextPrefix(schemaContext)
 	}
 	return source{reader}

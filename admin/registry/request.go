@@ -50,7 +50,8 @@ func (r *request) bind(pattern, path []string) (err error) {
 			r.guid = segment
 		case "{id}":
 			id, invalid := strconv.ParseInt(segment, 10, 32)
-			if r.id = int32(id); invalid != nil {
+			r.id = int32(id)
+			if invalid != nil {
 				err = registry.Errorf(http.StatusNotFound, "The schema id %.40q is not a 32-bit integer.", segment)
 			}
 		}

@@ -52,7 +52,8 @@ func compareTopics(plan *planning.Plan, img *image.Image, logs *survey.Logs, cou
 				end = planning.FirstLost(end, tier.Ceiling, log.End)
 			}
 			lost := log.Lag(end)
-			if one.Lost = survey.Sum(one.Lost, lost); lost > 0 {
+			one.Lost = survey.Sum(one.Lost, lost)
+			if lost > 0 {
 				one.losses = append(one.losses, survey.Place{Topic: topic.Name, Partition: int32(i), Offset: log.End - lost})
 			}
 		}
@@ -120,7 +121,8 @@ func comingBack(topic *planning.Topic, fate string, converted map[kafka.TopicID]
 			unreadable += lost.End - lost.Start
 		}
 		one.Offsets, one.Unreadable = one.Offsets+p.End-p.VisibleStart()-unreadable, one.Unreadable+unreadable
-		if one.Lost = survey.Sum(one.Lost, unreadable); p.Unchecked != "" || p.Incomplete && unreadable == 0 {
+		one.Lost = survey.Sum(one.Lost, unreadable)
+		if p.Unchecked != "" || p.Incomplete && unreadable == 0 {
 			one.Lost = -1
 		}
 		one.Bytes, one.Damaged = one.Bytes+p.Bytes, one.Damaged+len(p.Damaged)
@@ -160,7 +162,8 @@ func compareGroups(plan *planning.Plan, present []survey.Group, counts func(grou
 		if !found {
 			one = view.RestoreGroup{Group: at.group, Topic: at.topic, Partition: at.partition, Committed: -1, Restored: -1}
 		}
-		if how(&one); counts(at.group, at.topic) && !kafka.IsImportPosition(at.group) {
+		how(&one)
+		if counts(at.group, at.topic) && !kafka.IsImportPosition(at.group) {
 			rows[at] = one
 		}
 	}

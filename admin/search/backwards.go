@@ -106,7 +106,8 @@ func (p *Pager) readWindow(ctx context.Context, l *lane, w *window, unread *Span
 }
 
 func (p *Pager) see(w *window, record *kgo.Record, matches bool) {
-	if w.records++; w.records == 1 {
+	w.records++
+	if w.records == 1 {
 		w.oldest = match{offset: record.Offset, timestamp: record.Timestamp.UnixMilli()}
 	}
 	if w.gapIsOpen {
@@ -115,7 +116,8 @@ func (p *Pager) see(w *window, record *kgo.Record, matches bool) {
 	}
 	own := p.evaluated()
 	w.counts = w.counts.Plus(own)
-	if w.gapIsOpen = matches; !matches {
+	w.gapIsOpen = matches
+	if !matches {
 		return
 	}
 	if len(w.matches) == p.most {

@@ -17,7 +17,8 @@ func TestPagesCountEachRecordOnce(t *testing.T) {
 		limit, isNeedle := rapid.IntRange(1, 20).Draw(t, "limit"), containing("needle")
 		var evaluated, got where.Counts
 		match := func(record *kgo.Record) bool {
-			if evaluated.Records++; !isNeedle(record) {
+			evaluated.Records++
+			if !isNeedle(record) {
 				evaluated.Missing++
 			}
 			return isNeedle(record)

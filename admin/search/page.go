@@ -192,7 +192,8 @@ func (p *Pager) next(l *lane) Span {
 func (p *Pager) read(ctx context.Context, l *lane, span *Span, bytes int) (Chunk, error) {
 	if first := l.first; first != nil {
 		l.first = nil
-		if p.search.count(first); first.hasBatch() {
+		p.search.count(first)
+		if first.hasBatch() {
 			return *first, nil
 		}
 	}
@@ -208,7 +209,8 @@ func (p *Pager) fill(ctx context.Context, l *lane) (err error) {
 		err = p.fillBackwards(ctx, l)
 	}
 	if p.search.trim(&l.left) > 0 { // skipped offsets do not count towards Hit.Gap
-		if l.bound, l.window = l.left.Start, 1; p.order == NewestFirst {
+		l.bound, l.window = l.left.Start, 1
+		if p.order == NewestFirst {
 			l.bound = l.left.End
 		}
 	}

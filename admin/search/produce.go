@@ -132,7 +132,8 @@ func (p *Producer) send(ctx context.Context, offsets map[int32]int64) (stuck boo
 		partition := partitions[i]
 		switch sent := int(p.batches[partition].LastOffsetDelta()) + 1; {
 		case stored.Err == nil:
-			if delete(p.batches, partition); p.sequences != nil {
+			delete(p.batches, partition)
+			if p.sequences != nil {
 				p.sequences[partition] = record.AddSequence(p.sequences[partition], int32(sent))
 			}
 			if _, told := offsets[partition]; !told {
@@ -172,7 +173,8 @@ func (p *Producer) build(partition int32, waiting []*kgo.Record) record.Batch {
 		builder = record.NewBuilder(p.options)
 		p.builders[codec] = builder
 	}
-	if builder.Reset(0); p.sequences != nil {
+	builder.Reset(0)
+	if p.sequences != nil {
 		builder.SetBaseSequence(p.sequences[partition])
 	}
 	var headers []record.Header

@@ -149,7 +149,8 @@ func (s *Search) note(format string, args ...any) {
 	if s.noted == nil {
 		s.noted = map[string]int{}
 	}
-	switch s.noted[format]++; {
+	s.noted[format]++
+	switch {
 	case s.noted[format] < maxNotes:
 		s.notes = append(s.notes, fmt.Sprintf(format, args...))
 	case s.noted[format] == maxNotes:

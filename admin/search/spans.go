@@ -54,7 +54,8 @@ func (s *Search) Resolve(ctx context.Context, partitions []int32, wanted records
 			s.note("Partition %d was skipped: %v.", partition, err)
 			continue
 		}
-		if bounds.HighWatermark = written[i].Offset; wanted.HeldBack(bounds) {
+		bounds.HighWatermark = written[i].Offset
+		if wanted.HeldBack(bounds) {
 			s.noteHeld(partition, bounds.End)
 		}
 		resolved := wanted.Resolve(bounds)

@@ -168,7 +168,8 @@ func (t *Tail) take(ctx context.Context, chunk *Chunk, from Span, deliver func(H
 		t.silent[from.Partition] = true
 		return from.Start, nil
 	}
-	if delete(t.silent, from.Partition); chunk.Err != nil {
+	delete(t.silent, from.Partition)
+	if chunk.Err != nil {
 		return next, err
 	}
 	var matched []int64

@@ -31,7 +31,8 @@ func TestOnlyAProducerThatAsksForItWaitsForItsQuota(t *testing.T) {
 			requests := 0
 			send := func(context.Context, kafka.BrokerID, kmsg.Request) (kmsg.Response, error) {
 				partitions := make([]kmsg.ProduceResponseTopicPartition, 1)
-				if requests++; requests < 60 {
+				requests++
+				if requests < 60 {
 					time.Sleep(time.Second)
 					partitions[0].ErrorCode = int16(kafka.ThrottlingQuotaExceeded)
 				}

@@ -40,7 +40,8 @@ func (s *Search) Narrow(ctx context.Context, log *Leaders, window records.Window
 			return err
 		}
 		scope.Add(skips.Scope)
-		if s.skips[partition] = skips.List; skips.Note != "" {
+		s.skips[partition] = skips.List
+		if skips.Note != "" {
 			s.note("Partition %d: %s.", partition, skips.Note)
 		}
 	}

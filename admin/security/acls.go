@@ -34,7 +34,8 @@ func upTo[T ~int8](first, last T) (all []T) {
 
 func parseResource(kind, name string) (resource access.Resource, err error) {
 	resource.Type, err = access.ParseName(kind, upTo(access.Topic, access.User))
-	if resource.Name = name; resource.Type == access.Cluster && name == "" {
+	resource.Name = name
+	if resource.Type == access.Cluster && name == "" {
 		resource.Name = access.ClusterName
 	}
 	return resource, err
@@ -163,7 +164,8 @@ func (a *API) check(r *http.Request, c *call.Caller) (shown view.ACLDecision, er
 			break
 		}
 	}
-	if shown.Allowed, shown.Reason = decision.Allowed, shown.Reason+decision.String(); decision.Rule != nil {
+	shown.Allowed, shown.Reason = decision.Allowed, shown.Reason+decision.String()
+	if decision.Rule != nil {
 		shown.Rule = new(shownACL(*decision.Rule))
 	}
 	return shown, nil

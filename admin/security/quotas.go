@@ -40,7 +40,8 @@ func (a *API) quotas(r *http.Request, c *call.Caller) (shown view.Quotas, err er
 			User: nameOf(quota.Entity.User), ClientID: nameOf(quota.Entity.ClientID), IP: nameOf(quota.Entity.IP),
 			Key: quota.Key.String(), Value: quota.Value,
 		}
-		if quota.Value = 0; fits(one.User) || fits(one.ClientID) || fits(one.IP) {
+		quota.Value = 0
+		if fits(one.User) || fits(one.ClientID) || fits(one.IP) {
 			shown.Quotas = append(shown.Quotas, view.QuotaUse{Quota: one, Use: highest[quota]})
 		}
 	}

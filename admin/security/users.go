@@ -32,7 +32,8 @@ func (a *API) users(r *http.Request, c *call.Caller) (shown view.Users, err erro
 		byName[credential.User] = append(byName[credential.User], credential.Mechanism.String())
 	}
 	for _, name := range slices.Sorted(maps.Keys(byName)) {
-		if slices.Sort(byName[name]); fits(name) {
+		slices.Sort(byName[name])
+		if fits(name) {
 			shown.Users = append(shown.Users, view.User{
 				Name: name, Mechanisms: byName[name], Super: slices.Contains(a.Authorizer.Policy().SuperUsers, "User:"+name),
 			})

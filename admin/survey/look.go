@@ -165,7 +165,8 @@ func (l *Look) Seal(ctx context.Context, topic *image.Topic) (sealed int, err er
 		}
 	}
 	for _, result := range sealRPC.CallEach(ctx, l.brokers, requests) {
-		if sealed += result.Response; result.Err != nil {
+		sealed += result.Response
+		if result.Err != nil {
 			err = errors.Join(err, fmt.Errorf("broker %d: %w", result.Broker, result.Err))
 		}
 	}

@@ -31,7 +31,8 @@ func (w *Watch) followers() (list []health.Follower) {
 			case lag.CaughtUp:
 				sum.Waiting++
 			default:
-				if sum.Behind++; sum.Behind == 1 || lag.Idle < sum.Idle {
+				sum.Behind++
+				if sum.Behind == 1 || lag.Idle < sum.Idle {
 					sum.Idle = lag.Idle
 				}
 			}

@@ -51,7 +51,8 @@ func (r *Risks) Serve() { riskRPC.Serve(r.Nodes, r.report) }
 
 func (r *Risks) report(ctx context.Context, topic kafka.TopicID) (riskResponse, error) {
 	response, status := riskResponse{Partitions: r.Backup.Risks(ctx, topic), Point: r.Backup.Newest()}, r.Backup.Status()
-	if response.Interval = status.Interval; status.Controls {
+	response.Interval = status.Interval
+	if status.Controls {
 		response.Rounds = &health.Rounds{
 			SinceComplete: status.SinceComplete, Problem: errorText(status.Problem), Damaged: status.Damaged,
 			PurgeFailure: errorText(status.PurgeFailure), Objects: status.Objects, Bytes: status.Bytes,

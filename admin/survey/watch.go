@@ -157,7 +157,8 @@ func (w *Watch) lookAtUploads(now time.Time) []health.Trouble {
 		if !known || due.From >= debt.end {
 			debt = owedUpload{end: due.To, since: now}
 		}
-		if owed[due.Partition] = debt; now.Sub(debt.since) >= stuckAfter {
+		owed[due.Partition] = debt
+		if now.Sub(debt.since) >= stuckAfter {
 			late.add(health.Trouble{Name: due.Partition.Topic, Amount: due.Bytes, For: now.Sub(debt.since)})
 		}
 	}
@@ -217,7 +218,8 @@ func (w *Watch) lookAtGroups(now time.Time) (stuck, unsettled, notReady []health
 			if one.Share != nil { // measure progress by finished records, because one slow record holds back the start offset
 				at.offset = one.Share.End() - one.Share.Lag(0, one.Share.End())
 			}
-			if committed[at] = true; w.committed[at] {
+			committed[at] = true
+			if w.committed[at] {
 				unmoved = append(unmoved, at)
 			}
 		}

@@ -139,7 +139,8 @@ func (c Compaction) status(ctx context.Context, topic *image.Topic, partitions [
 		if told.Refusal != "" {
 			return nil, call.Reject(http.StatusConflict, "%s", told.Refusal)
 		}
-		if *all = told.Status; told.silence != nil {
+		*all = told.Status
+		if told.silence != nil {
 			*all = view.PartitionCompaction{Partition: partition, Unknown: told.silence.Error(), LastPassAt: -1}
 		}
 		for _, broker := range topic.Partitions[partition].Replicas {

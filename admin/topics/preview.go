@@ -131,7 +131,8 @@ func lookUp(ctx context.Context, p *removal.Partition, sinceMs int64) error {
 	if err != nil {
 		return err
 	}
-	if p.Bounds.FromTime = p.Bounds.End; found.Offset >= 0 {
+	p.Bounds.FromTime = p.Bounds.End
+	if found.Offset >= 0 {
 		p.Bounds.FromTime = min(found.Offset, p.Bounds.End)
 	}
 	p.FirstKept = func(keeps func(int64) bool) (int64, error) {

@@ -42,7 +42,8 @@ func (f files) directories(ctx context.Context, prefix string) iter.Seq2[string,
 			if key == "" || isDirectory && settings.IsTableName(name) && !yield(name, nil) {
 				return
 			}
-			if after = key; isDirectory {
+			after = key
+			if isDirectory {
 				after = prefix + name + string('/'+1) // sorts after all keys in this directory
 			}
 		}

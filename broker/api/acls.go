@@ -155,7 +155,8 @@ func matchACLs(img *image.Image, filters []kmsg.DeleteACLsRequestFilter) (
 		}
 		before := listed
 		for range img.FindACLs(filter) {
-			if listed++; listed > command.MaxAccessChanges {
+			listed++
+			if listed > command.MaxAccessChanges {
 				return nil, nil, fmt.Errorf("the filters match more than %d ACLs, so none was deleted: use narrower filters: %w",
 					command.MaxAccessChanges, kafka.InvalidRequest)
 			}

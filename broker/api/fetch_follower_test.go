@@ -136,7 +136,8 @@ func TestCatchUpFromTheDiskDoesNotHoldUpWhatIsInSync(t *testing.T) {
 			}
 		}
 		f.disk.spin()
-		if f.copy(); f.offsets[1] != backlog {
+		f.copy()
+		if f.offsets[1] != backlog {
 			t.Errorf("once the disk has answered the follower has come to %v", f.offsets)
 		}
 	})
@@ -150,7 +151,8 @@ func TestOnlyTheFetchOfAFollowerCanBeHurried(t *testing.T) {
 		time.AfterFunc(time.Millisecond, reply.Hurry)
 		f.take(decodeReply[*kmsg.FetchResponse](f.n, req, reply, 13))
 		time.AfterFunc(time.Millisecond, reply.Hurry) // too late, and nothing to the next one
-		if f.copy(); time.Since(begun) != 501*time.Millisecond {
+		f.copy()
+		if time.Since(begun) != 501*time.Millisecond {
 			t.Errorf("a fetch that is hurried and one that is not take %v", time.Since(begun))
 		}
 		consumer := newSessionClient(f.n, f.id, 1)

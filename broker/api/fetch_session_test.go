@@ -124,7 +124,8 @@ func TestASessionServesEachPartitionInItsTurn(t *testing.T) {
 		served = append(served, with(answered)...)
 		c.advance(answered)
 	}
-	if slices.Sort(served); !slices.Equal(served, []int32{0, 1, 2}) {
+	slices.Sort(served)
+	if !slices.Equal(served, []int32{0, 1, 2}) {
 		t.Errorf("served %v", served)
 	}
 	for range 2 {

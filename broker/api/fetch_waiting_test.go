@@ -78,7 +78,8 @@ func TestWaitingFetchesCostAnAppendFewReads(t *testing.T) {
 					var committed [waitingPartitions]int64
 					wantCheapAppends(t, f.disk, func(partition int32) {
 						// The high watermark stays two batches behind the log end, so its position must be searched.
-						if f.append(partition); committed[partition] == 0 {
+						f.append(partition)
+						if committed[partition] == 0 {
 							f.append(partition)
 							f.append(partition)
 						}
@@ -173,7 +174,8 @@ func TestWaitingFetchNoticesChangesOfCountedPartitions(t *testing.T) {
 					n.produce("a", i%waitingPartitions, "record")
 				}
 				before := hasCompleted(reply)
-				if change(n); before || !hasCompleted(reply) {
+				change(n)
+				if before || !hasCompleted(reply) {
 					t.Errorf("session epoch %d: completed before %s: %v, after it: %v", sessionEpoch, name, before, hasCompleted(reply))
 				}
 			})

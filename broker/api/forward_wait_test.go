@@ -11,7 +11,8 @@ func TestEarlierResponsesDoNotWaitUntilTheControllerIsConfirmed(t *testing.T) {
 	n.joinCluster()
 	n.handlers.options.Forwarder = &toController{away: true}
 	n.conn.SendHeld = func() { sent = true }
-	if n.send(kmsg.NewPtrDeleteTopicsRequest(), 5); !sent {
+	n.send(kmsg.NewPtrDeleteTopicsRequest(), 5)
+	if !sent {
 		t.Error("the held responses were not sent")
 	}
 }

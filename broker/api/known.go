@@ -16,7 +16,8 @@ import (
 func decodedNamed[T any, P requestPointer[T]](h *Handlers, handle func(*wire.Request, P) wire.Reply) route {
 	return decoded(func(req *wire.Request, request P) wire.Reply {
 		asked := named{handlers: h, image: h.options.Metadata.Image()}
-		if asked.look(request); asked.missing {
+		asked.look(request)
+		if asked.missing {
 			h.catchUp(req.Conn)
 		}
 		return handle(req, request)

@@ -179,7 +179,8 @@ func (h *Handlers) searchAll(ctx context.Context, request *kmsg.ListOffsetsReque
 			continue
 		}
 		remote.Go(func() error {
-			if h.listOne(ctx, request, lookUp); lookUp.response.ErrorCode == 0 {
+			h.listOne(ctx, request, lookUp)
+			if lookUp.response.ErrorCode == 0 {
 				watchdog.Progress(ctx)
 			}
 			return nil

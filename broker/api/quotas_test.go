@@ -34,7 +34,8 @@ func quotaEntry(entity string, ops ...quotaOp) kmsg.AlterClientQuotasRequestEntr
 	entry := kmsg.AlterClientQuotasRequestEntry{Ops: ops}
 	for i, part := range strings.Fields(entity) {
 		kind, name, named := strings.Cut(part, "=")
-		if entry.Entity = append(entry.Entity, kmsg.AlterClientQuotasRequestEntryEntity{Type: kind}); named {
+		entry.Entity = append(entry.Entity, kmsg.AlterClientQuotasRequestEntryEntity{Type: kind})
+		if named {
 			entry.Entity[i].Name = &name
 		}
 	}
@@ -115,7 +116,8 @@ func TestQuotaDefaultsAreStoredAndDescribed(t *testing.T) {
 			for _, entry := range ask[*kmsg.DescribeClientQuotasResponse](n, req, 1).Entries {
 				var words []string
 				for i, part := range entry.Entity {
-					if words = append(words, part.Type); part.Name != nil {
+					words = append(words, part.Type)
+					if part.Name != nil {
 						words[i] += "=" + *part.Name
 					}
 				}
@@ -124,7 +126,8 @@ func TestQuotaDefaultsAreStoredAndDescribed(t *testing.T) {
 				}
 				found = append(found, strings.Join(words, " "))
 			}
-			if slices.Sort(found); strings.Join(found, "; ") != test.want {
+			slices.Sort(found)
+			if strings.Join(found, "; ") != test.want {
 				t.Errorf("%+v: %q", test, found)
 			}
 		}

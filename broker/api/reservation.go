@@ -70,7 +70,8 @@ func (h *Handlers) withReservation(ctx context.Context, req *wire.Request, cost 
 	}
 	polls := (req.Key == wire.KeyFetch || req.Key == wire.KeyShareFetch) &&
 		held.waiting.Admit(held.user, held.kept, false) == nil
-	if req.Reserved = !polls; polls {
+	req.Reserved = !polls
+	if polls {
 		held.waiting.Set(&held.account, held.user, held.kept)
 	}
 	reply := handle(ctx, req)
@@ -91,7 +92,8 @@ func (h *Handlers) withReservation(ctx context.Context, req *wire.Request, cost 
 	}
 	reply.Cancel = func() {
 		defer held.close()
-		if expiry.Stop(); cancel != nil {
+		expiry.Stop()
+		if cancel != nil {
 			cancel()
 		}
 	}

@@ -61,7 +61,8 @@ func TestHandlersKeepTheirResultsInEveryTopicState(t *testing.T) {
 		cmd := command.AlterConfigs{Resource: command.ResourceTopic, Name: "t"}
 		for i, op := range strings.Fields(change) {
 			name, value, set := strings.Cut(op, "=")
-			if cmd.Ops = append(cmd.Ops, command.ConfigOp{Name: name}); set {
+			cmd.Ops = append(cmd.Ops, command.ConfigOp{Name: name})
+			if set {
 				cmd.Ops[i].Value = &value
 			}
 		}

@@ -22,7 +22,8 @@ func (h *Handlers) describeUserSCRAMCredentials(req *wire.Request, request *kmsg
 	var users []string
 	times := map[string]int{}
 	for _, user := range request.Users {
-		if times[user.Name]++; times[user.Name] == 1 {
+		times[user.Name]++
+		if times[user.Name] == 1 {
 			users = append(users, user.Name)
 		}
 	}

@@ -45,7 +45,8 @@ func (c *shareCluster) Serve(_ rpc.Kind, handle rpc.Handler) { c.letters = handl
 
 func (c *shareCluster) Call(ctx context.Context, broker kafka.BrokerID, _ rpc.Kind, request []byte) ([]byte, error) {
 	var down bool
-	if c.with(func() { down = c.lettersDown }); down {
+	c.with(func() { down = c.lettersDown })
+	if down {
 		return nil, kafka.NotEnoughReplicas
 	}
 	return c.letters(ctx, broker, request)
@@ -162,7 +163,8 @@ func (q *queue) fill(sizes ...int) {
 func (q *queue) wantStart(want int64) {
 	q.t.Helper()
 	var got int64
-	if q.with(func() { got = q.states[kafka.TopicIDPartition{ID: q.id}].Start }); got != want {
+	q.with(func() { got = q.states[kafka.TopicIDPartition{ID: q.id}].Start })
+	if got != want {
 		q.t.Fatalf("the stored start offset is %d, want %d", got, want)
 	}
 }

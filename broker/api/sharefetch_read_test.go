@@ -36,7 +36,8 @@ func (q *queue) moveToBucket() *shareBucket {
 	must(log.MoveLocalStart(60, "test"))
 	b := &shareBucket{bases: []int64{0, 10, 20, 30, 40, 50}}
 	q.remote.read = func(req storage.RemoteReadRequest) (result storage.RemoteReadResult, err error) {
-		if time.Sleep(b.delay); b.err != nil {
+		time.Sleep(b.delay)
+		if b.err != nil {
 			return result, b.err
 		}
 		b.reads = append(b.reads, req.Offset)
@@ -65,7 +66,8 @@ func TestShareMembersAreOneReaderOfTheBucket(t *testing.T) {
 		a.fetch("3-3x2", acked(3, 3, window.Release))
 		b.fetch("45-59x1")
 		time.Sleep(time.Second)
-		if synctest.Wait(); !slices.Equal(bucket.reads, []int64{0, 30, 3}) || bucket.held.Load() != 0 {
+		synctest.Wait()
+		if !slices.Equal(bucket.reads, []int64{0, 30, 3}) || bucket.held.Load() != 0 {
 			t.Errorf("read from %v, and %d reads are still held", bucket.reads, bucket.held.Load())
 		}
 	}, "remote.storage.enable", "true")
@@ -128,7 +130,8 @@ func TestShareIsolationLevels(t *testing.T) {
 		q.rules.ReadCommitted = true
 		end := func(commit bool) { n.end("a", kmsg.WriteTxnMarkersRequestMarker{ProducerID: 5, Committed: commit}, 0) }
 		for i := range int32(3) {
-			if n.sendInTransaction(11, "a", inTransaction(5, 0, i, "v")); i < 2 {
+			n.sendInTransaction(11, "a", inTransaction(5, 0, i, "v"))
+			if i < 2 {
 				end(i == 1)
 			}
 		}

@@ -361,7 +361,8 @@ func TestShareClientOverItsQuotaOnlyAcknowledges(t *testing.T) {
 		q.setQuota("user=alice", "consumer_byte_rate", 100)
 		a := q.member("a")
 		a.fetch("0-499x1")
-		if a.fetch("", acked(0, 499, 1)); a.last.ThrottleMillis == 0 {
+		a.fetch("", acked(0, 499, 1))
+		if a.last.ThrottleMillis == 0 {
 			t.Error("the response has no throttle time")
 		}
 		q.wantStart(500)

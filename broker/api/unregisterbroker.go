@@ -59,7 +59,8 @@ func awaiting(img *image.Image, id kafka.BrokerID) (first kafka.TopicPartition, 
 			if p.Leader != kafka.NoBroker || !p.Needs(id) && !slices.Equal(p.Replicas, []kafka.BrokerID{id}) {
 				continue
 			}
-			if count++; count == 1 {
+			count++
+			if count == 1 {
 				first = kafka.TopicPartition{Topic: topic.Name, Partition: int32(i)}
 			}
 		}

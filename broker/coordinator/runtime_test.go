@@ -185,7 +185,8 @@ func TestAShardServesOnceItHasAllThatWasThere(t *testing.T) {
 		h.log.held = true
 		h.log.append(1, batchOf(nil, set("b", "2")))
 		journal := h.lead(2)
-		if h.find(kafka.CoordinatorLoadInProgress); h.state() != "loading" {
+		h.find(kafka.CoordinatorLoadInProgress)
+		if h.state() != "loading" {
 			t.Errorf("the shard is %s", h.state())
 		}
 		if serving, loading := h.runtime.Shards(); len(serving) != 0 || !loading {

@@ -73,7 +73,8 @@ func (s *staged) remove(key []byte) {
 
 func (s *staged) release(key string) {
 	s.bytes -= keyBytes(len(key))
-	if s.byKey[key]--; s.byKey[key] == 0 {
+	s.byKey[key]--
+	if s.byKey[key] == 0 {
 		delete(s.byKey, key)
 	}
 }

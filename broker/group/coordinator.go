@@ -115,12 +115,14 @@ func (c *Coordinator) clean(ctx context.Context) {
 			return
 		}
 		err := c.sweepTopics(ctx)
-		if again = nil; err == nil {
+		again = nil
+		if err == nil {
 			backoff.Reset()
 			continue
 		}
 		wait := backoff.Next()
-		if again = time.After(wait); wait < backoff.Max || ctx.Err() != nil { // a few failures are normal in a failover
+		again = time.After(wait)
+		if wait < backoff.Max || ctx.Err() != nil { // a few failures are normal in a failover
 			continue
 		}
 		if allowed, _ := warnings.Allow(); allowed {

@@ -102,7 +102,8 @@ func (c Copy) Store(ctx context.Context, offsets []SourceOffset) (result CopyRes
 				return kafka.CoordinatorLoadInProgress
 			}
 			topics, busy := asked.Topics, s.appendedPartitions()
-			if asked.Topics = nil; s.isShare() {
+			asked.Topics = nil
+			if s.isShare() {
 				return nil
 			}
 			var changes []Committed
@@ -174,7 +175,8 @@ func (c Copy) merge(stored storedTopic, offsets []SourceOffset, claims bool, res
 		case one.Offset < before.Offset && (stored.floor[one.Partition] || stored.owned):
 			continue
 		case one.Safe != nil && !claims && one.Offset > max(before.Offset, one.Safe.Offset):
-			if result.unstored[one.TopicPartition] = one; found && before.Offset >= one.Safe.Offset {
+			result.unstored[one.TopicPartition] = one
+			if found && before.Offset >= one.Safe.Offset {
 				continue
 			}
 			one.Offset, one.Metadata = one.Safe.Offset, one.Safe.Metadata

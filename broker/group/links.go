@@ -135,7 +135,8 @@ func (c *Coordinator) fetchLinked(asked *kmsg.OffsetFetchRequestGroup, requireSt
 			reply.Resolve(reject(kafka.CoordinatorLoadInProgress))
 		case <-stored.Done():
 			response := stored.Value().(*kmsg.OffsetFetchResponse)
-			if addUnstored(&response.Groups[0], result.unstored); requireStable {
+			addUnstored(&response.Groups[0], result.unstored)
+			if requireStable {
 				markPending(response, result.Pending)
 			}
 			reply.Resolve(response)

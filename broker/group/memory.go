@@ -40,7 +40,8 @@ func (t turn) admit(request kmsg.Request, user string, joins bool) error {
 	if h, ok := request.(*kmsg.ConsumerGroupHeartbeatRequest); ok && *cmp.Or(h.SubscribedTopicRegex, new("")) != "" {
 		size += patternBytes
 	}
-	if f.user = cmp.Or(f.user, user); joins || size > routineBytes {
+	f.user = cmp.Or(f.user, user)
+	if joins || size > routineBytes {
 		if err := c.options.Memory.Admit(f.user, size, !joins); err != nil {
 			if allowed, _ := c.fullLog.Allow(); allowed {
 				c.options.Logger.Warn("rejected a request because groups cannot grow", "group", shortened(t.slot.id),

@@ -15,7 +15,8 @@ func TestStoredGroupsLoadBeyondTheMemoryLimit(t *testing.T) {
 		h.ledger = memory.NewLedger(500)
 		h.restart()
 		used := h.ledger.Used()
-		if h.restart(); used <= 500 || h.ledger.Used() != used {
+		h.restart()
+		if used <= 500 || h.ledger.Used() != used {
 			h.t.Errorf("%d bytes are counted, and %d after another restart", used, h.ledger.Used())
 		}
 		h.expectCode("a stored member", h.beat("g", "m", epoch).ErrorCode, kafka.None)

@@ -20,7 +20,8 @@ func TestOversizedGroupsOfEachKindAreReportedUntilTheyAreStored(t *testing.T) {
 		},
 		"consumer": func(h *harness, want kafka.Errno) {
 			response := h.beat("g", "m", 0)
-			if h.expectCode("heartbeat", response.ErrorCode, want); want != kafka.None && !strings.Contains(*response.ErrorMessage, advice) {
+			h.expectCode("heartbeat", response.ErrorCode, want)
+			if want != kafka.None && !strings.Contains(*response.ErrorMessage, advice) {
 				h.t.Errorf("the client is told: %s", *response.ErrorMessage)
 			}
 		},

@@ -34,7 +34,8 @@ func TestACommitDoesNotScanOffsetsThatAreAlreadyInherited(t *testing.T) {
 		add("b", topicB)
 		h.mustCommit("g", a(1, 10))
 		h.coordinator.options.Sources = nil
-		if h.expect("g", a(1, 0), at(10)); len(h.fetchAll("g")) != 200 {
+		h.expect("g", a(1, 0), at(10))
+		if len(h.fetchAll("g")) != 200 {
 			t.Error("the offsets of a later topic were not inherited")
 		}
 	})

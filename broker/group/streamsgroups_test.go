@@ -23,7 +23,8 @@ func (h *harness) streamsSettings(string) streams.Settings {
 func (h *harness) streamsBeat(epoch int32, want kafka.Errno) {
 	h.t.Helper()
 	r := kmsg.NewPtrStreamsGroupHeartbeatRequest()
-	if r.Group, r.MemberID, r.MemberEpoch = "g", "m", epoch; epoch == 0 {
+	r.Group, r.MemberID, r.MemberEpoch = "g", "m", epoch
+	if epoch == 0 {
 		r.RebalanceTimeoutMillis, r.ActiveTasks, r.StandbyTasks, r.WarmupTasks = 60_000, []kmsg.TaskIDs{}, []kmsg.TaskIDs{}, []kmsg.TaskIDs{}
 		r.Topology = &kmsg.StreamsGroupHeartbeatRequestTopology{Subtopologies: []records.Subtopology{{SubtopologyID: "0", SourceTopics: []string{"a"}}}}
 	}
@@ -92,7 +93,8 @@ func TestAnEmptyGroupChangesBetweenClassicAndStreamsAndKeepsItsOffsets(t *testin
 			h.expectCode("a consumer", h.beat("g", "c", 0).ErrorCode, kafka.GroupIDNotFound)
 		}
 		h.expectCode("deletion", int16(h.delete("g")), kafka.None)
-		if h.restartCompacted(); h.journal.end != 0 {
+		h.restartCompacted()
+		if h.journal.end != 0 {
 			t.Errorf("the deleted group leaves %d records", h.journal.end)
 		}
 	})

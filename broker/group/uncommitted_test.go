@@ -20,7 +20,8 @@ func (h *harness) failOver() {
 	j.ends = nil
 	for rest := j.data; len(rest) > 0; {
 		batch, after, _ := record.Next(rest)
-		if rest = after; batch.NextOffset() <= j.high {
+		rest = after
+		if batch.NextOffset() <= j.high {
 			size += len(batch)
 			j.ends = append(j.ends, size)
 		}

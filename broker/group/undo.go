@@ -264,7 +264,8 @@ func (c *Coordinator) commitReturned(ctx context.Context) error {
 		if err == nil {
 			err = c.step(ctx, shard, id, func(r *registry, s *slot) error { return r.commitFinal(s, returned[id]) })
 		}
-		if errs = append(errs, err); err == nil {
+		errs = append(errs, err)
+		if err == nil {
 			done = append(done, returned[id]...)
 		}
 	}

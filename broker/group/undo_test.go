@@ -77,7 +77,8 @@ func TestAFailingSaveOfOffsetsBacksOffAndWarns(t *testing.T) {
 		time.Sleep(time.Minute)
 		synctest.Wait()
 		undo.with(func() {
-			if undo.saveErr = nil; undo.saves < 10 || undo.saves > 20 {
+			undo.saveErr = nil
+			if undo.saves < 10 || undo.saves > 20 {
 				t.Errorf("%d attempts in a minute", undo.saves)
 			}
 		})

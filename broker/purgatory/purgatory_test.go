@@ -245,7 +245,8 @@ func crossChecks(t *testing.T, p *Purgatory[string]) {
 	p.Watch(b, time.Minute, "b")
 	rounds := 0
 	a.during = func() {
-		if rounds++; rounds < 3 { // each check has the other tried, which checks this one
+		rounds++
+		if rounds < 3 { // each check has the other tried, which checks this one
 			p.Check("b")
 		}
 	}

@@ -116,7 +116,8 @@ func (q *Quotas) meterOf(who access.Entity, key access.QuotaKey, entities []acce
 		}
 		id := meterID{sharing(source, who), key}
 		if q.meters[id] == nil {
-			if q.sweep(now); len(q.meters) >= maxMeters {
+			q.sweep(now)
+			if len(q.meters) >= maxMeters {
 				id.entity = source
 			}
 		}

@@ -79,7 +79,8 @@ func drawLZ4Block(random *rand.Rand) (block []byte, size int) {
 		for range literals {
 			block = append(block, byte(random.Uint32()))
 		}
-		if size += literals; left == 0 {
+		size += literals
+		if left == 0 {
 			return block, size
 		}
 		block = binary.LittleEndian.AppendUint16(block, uint16(min(1+draw(), size)))

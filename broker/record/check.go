@@ -105,7 +105,8 @@ func (c *recordCheck) err() error {
 func (c *recordCheck) walk(records *cursor, count int32) error {
 	var record Record
 	for c.index < count {
-		if records.piece = c.skim(records.piece, count, records.maxRecord); c.index == count {
+		records.piece = c.skim(records.piece, count, records.maxRecord)
+		if c.index == count {
 			break
 		}
 		if !records.next(&record) {

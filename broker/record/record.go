@@ -42,7 +42,8 @@ func (r *Record) decode(data []byte, at, end int) (reason string) {
 	}
 	at++ // the attributes of a record are unused, and Kafka does not look at them
 	number := uint64(data[at])
-	if at++; number >= moreBytes {
+	at++
+	if number >= moreBytes {
 		number, at = longVarint(data, at-1)
 	}
 	r.TimestampDelta = unzigzag(number)
@@ -50,7 +51,8 @@ func (r *Record) decode(data []byte, at, end int) (reason string) {
 		return reasonEnds
 	}
 	number = uint64(data[at])
-	if at++; number >= moreBytes {
+	at++
+	if number >= moreBytes {
 		number, at = longVarint(data, at-1)
 	}
 	if number&negative != 0 || number>>1 > math.MaxInt32 {
@@ -77,7 +79,8 @@ func bytesAt(data []byte, at, end int) (field []byte, next int) {
 		return nil, end
 	}
 	number := uint64(data[at])
-	if at++; number >= moreBytes {
+	at++
+	if number >= moreBytes {
 		number, at = longVarint(data, at-1)
 	}
 	if number&negative != 0 {

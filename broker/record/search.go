@@ -172,7 +172,8 @@ func (s Search) extend(best *peak) error {
 				return err
 			}
 		}
-		if best.end = max(best.end, place.NextOffset); place.endsStep() {
+		best.end = max(best.end, place.NextOffset)
+		if place.endsStep() {
 			if err := s.save(place.Position, best.stretch); err != nil {
 				return err
 			}

@@ -29,7 +29,8 @@ func (m *modelSegment) SkipTo(timestamp, from int64) (skipped int64, err error) 
 }
 
 func (m *modelSegment) Next() (Place, error) {
-	if m.patience--; m.patience < 0 {
+	m.patience--
+	if m.patience < 0 {
 		return Place{}, errTimedOut
 	} else if m.at == len(m.batches) {
 		return Place{}, io.EOF
@@ -86,7 +87,8 @@ func TestSearchSkipsMarkersAndEndsDespiteTimeouts(t *testing.T) {
 			}
 			got, ok, err := TimestampOffset{}, false, errTimedOut
 			for attempt := 0; err == errTimedOut && attempt < 60; attempt++ {
-				if segment.patience = 20; largest {
+				segment.patience = 20
+				if largest {
 					got, ok, err = search.Largest(bound)
 				} else {
 					got, ok, err = search.First(target)

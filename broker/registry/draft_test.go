@@ -46,7 +46,8 @@ func TestADraftSurvivesOnlyChangesOfOtherSubjects(t *testing.T) {
 		if _, err := draft.Decide(NewState(), 0); !errors.Is(err, ErrStaleDraft) {
 			t.Errorf("%s, with the state of another topic: %v", name, err)
 		}
-		if draft.Close(); len(s.drafts) > 0 {
+		draft.Close()
+		if len(s.drafts) > 0 {
 			t.Errorf("%s: a closed draft is kept", name)
 		}
 	}

@@ -58,7 +58,8 @@ func (s *Schema) confluentGUID() string {
 		for _, r := range rules.all() {
 			data = appendAll(data, r.Name, r.Doc, cmp.Or(r.Kind, "TRANSFORM"), cmp.Or(r.Mode, "WRITEREAD"), r.Type)
 			data = appendPairs(appendAll(data, javaSorted(r.Tags)...), r.Params)
-			if data = appendAll(data, r.Expr, r.OnSuccess, r.OnFailure); r.Disabled {
+			data = appendAll(data, r.Expr, r.OnSuccess, r.OnFailure)
+			if r.Disabled {
 				data = append(data, present)
 			}
 		}

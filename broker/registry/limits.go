@@ -31,7 +31,8 @@ func (s *Schema) ruleBytes() int { return len(s.Metadata) + len(s.RuleSet) }
 
 func (s *State) measure(schema *Schema) (f footprint, complete bool) {
 	references, err := s.resolve(nil, schema.targets(), map[string]bool{})
-	if f.rules = schema.ruleBytes(); err != nil || format.CheckStoredSize(schema.Text, references) != nil {
+	f.rules = schema.ruleBytes()
+	if err != nil || format.CheckStoredSize(schema.Text, references) != nil {
 		return f, false // the schema will be rejected before it is parsed
 	}
 	f.parse = format.Memory(schema.Type, schema.Text, references)

@@ -55,7 +55,8 @@ func (s *State) resolve(into []format.Reference, references []Reference, seen ma
 		if seen[ref.Name] {
 			continue
 		}
-		if seen[ref.Name] = true; len(seen) > format.MaxReferences {
+		seen[ref.Name] = true
+		if len(seen) > format.MaxReferences {
 			return nil, fmt.Errorf("it has more than %d direct and indirect references", format.MaxReferences)
 		}
 		v, err := s.Version(ref.Subject, ref.Version, true)

@@ -215,7 +215,8 @@ func (s *State) remove(subject string, number int32) {
 	s.notePurge(subject, versions[i].ID)
 	s.forgetOverwrites(versions[i].key())
 	s.unindex(versions[i])
-	if s.subjects[subject] = slices.Delete(versions, i, i+1); len(versions) == 1 {
+	s.subjects[subject] = slices.Delete(versions, i, i+1)
+	if len(versions) == 1 {
 		delete(s.subjects, subject)
 	}
 }

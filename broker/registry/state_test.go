@@ -70,7 +70,8 @@ func (l *testLog) String() string {
 func parseRecords(text string) (records []Record) {
 	for line := range strings.Lines(text) {
 		key, value, found := strings.Cut(strings.TrimSpace(line), "\t")
-		if records = append(records, Record{Key: []byte(key)}); found {
+		records = append(records, Record{Key: []byte(key)})
+		if found {
 			records[len(records)-1].Value = []byte(value)
 		}
 	}

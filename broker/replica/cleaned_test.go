@@ -80,7 +80,8 @@ func TestTombstonesWaitForViews(t *testing.T) {
 	if got := p.CleanedElsewhere(); got != 7 {
 		t.Errorf("a view has seen 7, and not %d", got)
 	}
-	if seen = math.MaxInt64; p.CleanedElsewhere() != math.MaxInt64 {
+	seen = math.MaxInt64
+	if p.CleanedElsewhere() != math.MaxInt64 {
 		t.Error("nothing has to wait where there is one replica and no view")
 	}
 }

@@ -21,7 +21,8 @@ func TestFetchRoomOfRemoteRecordsIsNotTakenByADiskRead(t *testing.T) {
 		f.coldDone(p, 1, storage.RemoteReadResult{Data: make([]byte, 60)}, nil)
 	}
 	results := make([]FetchResult, 2)
-	if f.addCold(results); results[0].Size() != 0 || results[1].Size() != 60 {
+	f.addCold(results)
+	if results[0].Size() != 0 || results[1].Size() != 60 {
 		t.Errorf("the response has %d local and %d remote bytes", results[0].Size(), results[1].Size())
 	}
 }

@@ -157,7 +157,8 @@ func (p *leaderPlay) step(t *testing.T, d *datadriven.TestData) string {
 			Timestamp:          map[string]int64{"latest": TimestampLatest, "newest": TimestampMax}[d.Cmd],
 			CurrentLeaderEpoch: kafka.NoLeaderEpoch,
 		})
-		if p.failed(d.Cmd, err); err == nil {
+		p.failed(d.Cmd, err)
+		if err == nil {
 			p.say("%s is %d", d.Cmd, found.Offset)
 		}
 	case "delete":
@@ -335,7 +336,8 @@ func (p *leaderPlay) deleteRecords() {
 		if err == nil {
 			err = partition.AwaitDeletion(ctx, start, time.Second)
 		}
-		if p.failed("the deletion", err); err == nil {
+		p.failed("the deletion", err)
+		if err == nil {
 			p.say("the records below %d are deleted", start)
 		}
 	}()

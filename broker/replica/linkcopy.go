@@ -69,7 +69,8 @@ func (c Copy) Append(records []byte, sourceEnd int64) error {
 // SetSourceEnd records the source's leader epoch and high watermark, and resumes any uploads that were held back. Call
 // it once the log is known to match the source's. A nil end marks the values as unknown, and does not resume uploads.
 func (c Copy) SetSourceEnd(end *epochs.End) {
-	if c.sourceEnd.Store(end); end != nil {
+	c.sourceEnd.Store(end)
+	if end != nil {
 		c.log.HoldUploads(false)
 	}
 }

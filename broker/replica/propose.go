@@ -157,7 +157,8 @@ func (m *Manager) logISRRequest(ctx context.Context, asked []pendingISRChange, r
 	}
 	now, w := time.Now(), m.isrQueue
 	first := now.Sub(w.lastFailure) > isrWarnAfter
-	if w.lastFailure = now; first {
+	w.lastFailure = now
+	if first {
 		w.nextWarning = now.Add(isrWarnAfter)
 	}
 	level := slog.LevelInfo

@@ -235,7 +235,8 @@ func (m *Manager) readRecords(log *storage.Log, result FetchResult, f *FetchPart
 		return failed(fmt.Errorf("fetch %s from %d: %w", f.Partition.topicPartition, f.Offset, err)), nil
 	case params.tally != nil && read.Size > 0:
 		// More records follow in a later segment, so complete the fetch now, as Kafka does.
-		if result.counted = read.Size; read.Final {
+		result.counted = read.Size
+		if read.Final {
 			result.counted = max(read.Size, params.MinBytes)
 		}
 		return result, nil

@@ -125,7 +125,8 @@ func (r *remoteReads) remove(consumer context.Context, p *Partition, read *remot
 	defer r.mu.Unlock()
 	r.count--
 	if reads := r.consumers[consumer]; reads[p] == read {
-		if delete(reads, p); len(reads) == 0 {
+		delete(reads, p)
+		if len(reads) == 0 {
 			delete(r.consumers, consumer)
 		}
 	}

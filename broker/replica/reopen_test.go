@@ -82,7 +82,8 @@ func TestAPartitionWithoutALogCanBeReplacedOrDeleted(t *testing.T) {
 		if _, err := p.Log(); err == nil {
 			t.Fatalf("%s: the lost log is open", name)
 		}
-		if end(m, img); !p.state.Load().deleted {
+		end(m, img)
+		if !p.state.Load().deleted {
 			t.Errorf("%s: the partition without a log is still in service", name)
 		}
 	}

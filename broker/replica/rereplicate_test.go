@@ -179,7 +179,8 @@ func TestAGapBeforeTheUploadsIsClosedWithoutASpareReplica(t *testing.T) {
 		m := withGap(t)
 		p, offered := m.follow(t, uploading(2)), noteHandOvers(m)
 		fetchAtTheEnd(t, p, LocalStart{})
-		if m.RepairLocalStarts(t.Context(), p.id); !slices.Equal(*offered, []kafka.BrokerID{2}) || p.resigns() {
+		m.RepairLocalStarts(t.Context(), p.id)
+		if !slices.Equal(*offered, []kafka.BrokerID{2}) || p.resigns() {
 			t.Errorf("the successors are %v, and the leader resigns: %v", *offered, p.resigns())
 		}
 	})

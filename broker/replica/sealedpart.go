@@ -16,7 +16,8 @@ func (p *Partition) servesSealed() (start int64, serves bool) {
 	if p.sealed == nil || !p.isOfflineOnlyReplica() || p.uploadedTier() != nil {
 		return 0, false
 	}
-	if start = p.sealed.Start; p.state.Load().tier != nil {
+	start = p.sealed.Start
+	if p.state.Load().tier != nil {
 		start = max(start, p.state.Load().tier.VisibleStart())
 	}
 	return start, start < p.sealed.End

@@ -146,7 +146,8 @@ func (m *Manager) loadUploadedEpochs(ctx context.Context) {
 		reading, cancel := context.WithTimeout(ctx, uploadedEpochsTimeout)
 		remote, err := m.options.Recall(reading, p.id, tier.End)
 		expired := reading.Err() != nil
-		if cancel(); err == nil {
+		cancel()
+		if err == nil {
 			p.uploadedEpochs.Store(&remote.Epochs)
 			continue
 		}

@@ -245,7 +245,8 @@ func (c *connection) readRequests() error {
 		if err := c.serveBare(); err != nil {
 			return err
 		}
-		if c.requests++; c.requests <= greetings && c.mayRest() {
+		c.requests++
+		if c.requests <= greetings && c.mayRest() {
 			return errSilent
 		}
 	}

@@ -149,7 +149,8 @@ func (r *frameReader) body(size int) (frame, error) {
 			r.release(f)
 			return frame{}, err
 		}
-		if filled += n; step == size {
+		filled += n
+		if step == size {
 			r.carried = copy(r.prefix[:], f.Buffer.Bytes()[size:filled])
 			r.lastSize = r.frameSize
 			return f, nil

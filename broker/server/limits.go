@@ -53,7 +53,8 @@ func (s *connectionSlots) take(address string) error {
 func (s *connectionSlots) forget(address string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.byAddress[address]--; s.byAddress[address] <= 0 {
+	s.byAddress[address]--
+	if s.byAddress[address] <= 0 {
 		delete(s.byAddress, address)
 	}
 }

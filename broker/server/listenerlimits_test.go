@@ -37,7 +37,8 @@ func TestAConnectionThatWaitsForALimitIsLoggedWithTheSetting(t *testing.T) {
 				c.send(request(1))
 				c.expect(1)
 			}
-			if synctest.Wait(); server.open() != 1 {
+			synctest.Wait()
+			if server.open() != 1 {
 				t.Errorf("%s: %v clients are connected", setting, server.open())
 			}
 			_, _ = first.Close(), second.Close()

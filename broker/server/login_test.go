@@ -98,7 +98,8 @@ func (c *client) logIn(version int16, user, password string, code uint16) *clien
 
 func (c *client) expectUser(user string) {
 	c.t.Helper()
-	if c.send(request(3)); string(c.expect(3)) != "User:"+user {
+	c.send(request(3))
+	if string(c.expect(3)) != "User:"+user {
 		c.t.Errorf("the connection is not of %s", user)
 	}
 }
@@ -128,12 +129,14 @@ func TestRequestBeforeAuthenticationClosesConnection(t *testing.T) {
 			for range frames[1:] {
 				c.receive()
 			}
-			if c.expectClosed(); time.Since(began) > lingerMax {
+			c.expectClosed()
+			if time.Since(began) > lingerMax {
 				t.Errorf("%s: closed after %v", name, time.Since(began))
 			}
 		}
 		began := time.Now()
-		if r.dial().expectClosed(); time.Since(began) != login.Timeout {
+		r.dial().expectClosed()
+		if time.Since(began) != login.Timeout {
 			t.Errorf("a silent client is closed after %v", time.Since(began))
 		}
 	})
@@ -150,7 +153,8 @@ func TestUnauthenticatedClientsHaveSeparateMemory(t *testing.T) {
 			t.Errorf("strangers hold %d bytes of their own and %d of the users'", own, shared)
 		}
 		r.dial().logIn(1, "alice", "a", 0).expectUser("alice")
-		if time.Sleep(login.Timeout + time.Second); r.ofLogins.Used() != 0 || r.open() != 1 {
+		time.Sleep(login.Timeout + time.Second)
+		if r.ofLogins.Used() != 0 || r.open() != 1 {
 			t.Errorf("%d bytes and %v connections are left", r.ofLogins.Used(), r.open())
 		}
 	})
@@ -166,19 +170,23 @@ func TestFailedAuthenticationIsDelayedAndBlocksNoOther(t *testing.T) {
 			c.expectCode(17, 0)
 			guessing = append(guessing, c)
 		}
-		if r.dial().logIn(1, "alice", "a", 0).expectUser("alice"); time.Since(began) > 0 {
+		r.dial().logIn(1, "alice", "a", 0).expectUser("alice")
+		if time.Since(began) > 0 {
 			t.Errorf("a good login has waited for %v", time.Since(began))
 		}
 		for _, c := range guessing {
-			if c.expectCode(36, 58); time.Since(began) != loginDelay {
+			c.expectCode(36, 58)
+			if time.Since(began) != loginDelay {
 				t.Fatalf("refused after %v", time.Since(began))
 			}
 		}
-		if guessing[0].expectClosed(); time.Since(began) != loginDelay+lingerMax {
+		guessing[0].expectClosed()
+		if time.Since(began) != loginDelay+lingerMax {
 			t.Errorf("closed after %v: the client must have time to read the answer alone", time.Since(began))
 		}
 		c := r.dial()
-		if c.send(saslHandshake(1, "GSSAPI")); !strings.Contains(string(c.expectCode(17, 33)), login.ScramSHA256) {
+		c.send(saslHandshake(1, "GSSAPI"))
+		if !strings.Contains(string(c.expectCode(17, 33)), login.ScramSHA256) {
 			t.Error("the mechanisms are not listed")
 		}
 		c.expectClosed()
@@ -195,7 +203,8 @@ func TestAHandshakeOfVersion0IsFollowedByBareMessages(t *testing.T) {
 		for _, message := range []string{"\x00alice\x00a", "\x00alice\x00x", "1234", "\x01", ""} {
 			c := r.dial()
 			c.send(slices.Concat(saslHandshake(0, login.Plain), bareMessage(message), request(3)))
-			if c.expectCode(17, 0); message != "\x00alice\x00a" {
+			c.expectCode(17, 0)
+			if message != "\x00alice\x00a" {
 				c.expectClosed()
 			} else if answer, err := c.frame(); err != nil || len(answer) > 0 || string(c.expect(3)) != "User:alice" {
 				t.Errorf("the answer is %q, %v", answer, err)
@@ -219,7 +228,8 @@ func TestALoginIsRenewedBetweenRequests(t *testing.T) {
 		}
 		time.Sleep(2 * loginLifetime)
 		began := time.Now()
-		if c.logIn(1, "alice", "a", 0).logIn(1, "alice", "a", 0); time.Since(began) != time.Second {
+		c.logIn(1, "alice", "a", 0).logIn(1, "alice", "a", 0)
+		if time.Since(began) != time.Second {
 			t.Errorf("two renewals within %v", time.Since(began))
 		}
 		c.send(saslAuthenticate(1, "bob", "b"))

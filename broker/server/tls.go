@@ -69,7 +69,8 @@ func (c *connection) readAll() error {
 		}
 		// Only the socket wakes an idle connection, but TLS may already have buffered the next request.
 		n, err := t.readReady(c.frames.prefix[:])
-		switch c.frames.carried = n; {
+		c.frames.carried = n
+		switch {
 		case n > 0:
 		case errors.Is(err, os.ErrDeadlineExceeded):
 			return errSilent
@@ -91,7 +92,8 @@ func (t *tlsLayer) shakeHands() error {
 	if err != nil {
 		return err
 	}
-	if t.above = above; principal != "" {
+	t.above = above
+	if principal != "" {
 		c.info.SetPrincipal(principal)
 	}
 	c.frames.lastRead = time.Now()

@@ -127,7 +127,8 @@ func TestAStopEndsHandshakesAndAnswersWhatIsOwedThroughTLS(t *testing.T) {
 		if _, err := c.frame(); err != io.EOF {
 			t.Errorf("the end is %v", err)
 		}
-		if s.stop(); time.Since(began) > lingerMax {
+		s.stop()
+		if time.Since(began) > lingerMax {
 			t.Errorf("the stop takes %v", time.Since(began))
 		}
 	})

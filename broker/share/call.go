@@ -80,7 +80,8 @@ func (m *Manager) Start(connection context.Context, request Request) (*Call, err
 	if c.fetches() {
 		c.requestProofs(c.items)
 	}
-	if m.prune(c.session, left); request.Epoch == FinalEpoch {
+	m.prune(c.session, left)
+	if request.Epoch == FinalEpoch {
 		m.end(c.session, nil)
 	}
 	m.saver.flush(request.Member.Group)

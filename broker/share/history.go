@@ -65,7 +65,8 @@ func (p *partition) read(wanted window.Wanted, maxBytes int, isolation replica.I
 		return nil, nil
 	}
 	err := h.err
-	if p.drop(h); err == nil {
+	p.drop(h)
+	if err == nil {
 		h.loading = p.manager.spawn(func() { p.keep(h, wanted.Start, isolation) })
 	}
 	return nil, err

@@ -73,7 +73,8 @@ func (p *partition) writeLetters() {
 			continue
 		}
 		overdue := false
-		if p.update(func() { overdue = err != nil && p.lettersFailing.note(err) }); overdue {
+		p.update(func() { overdue = err != nil && p.lettersFailing.note(err) })
+		if overdue {
 			m.logFailure("failed to write dead letters; retrying", p, err)
 		}
 		if retry.Sleep(p.ctx, backoff.Next()) != nil {

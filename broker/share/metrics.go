@@ -97,7 +97,8 @@ func (s *stats) add(counts window.Counts) {
 func (s *stats) noteLetters(n int, dropped error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.lastDrop = (failure{time.Now(), dropped}); dropped == nil {
+	s.lastDrop = (failure{time.Now(), dropped})
+	if dropped == nil {
 		s.written += int64(n)
 	} else {
 		s.dropped += int64(n)

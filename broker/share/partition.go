@@ -125,7 +125,8 @@ func (p *partition) changed() {
 		if at == 0 || p.timerAt != 0 && p.timerAt <= at {
 			continue
 		}
-		if p.timerAt = at; p.timer == nil {
+		p.timerAt = at
+		if p.timer == nil {
 			p.timer = time.AfterFunc(at-p.manager.now(), func() { p.manager.spawn(p.tick) })
 		} else {
 			p.timer.Reset(at - p.manager.now())

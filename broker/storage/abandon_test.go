@@ -14,7 +14,8 @@ func TestALogThatAFullDiskRejectsLeavesNoDirectory(t *testing.T) {
 		left := -1
 		d := &disk{store: newMemoryStore(), fs: vfs.NewFaulty(vfs.NewMem(), func(op vfs.Op) error {
 			if op.Kind == vfs.OpCreate || op.Kind == vfs.OpWrite {
-				if left--; left == -1 {
+				left--
+				if left == -1 {
 					return syscall.ENOSPC
 				}
 			}

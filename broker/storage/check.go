@@ -106,7 +106,8 @@ func (v *segmentView) walk(from, to int64, mode checkMode, order *batchOrder) (e
 			return position, nil
 		}
 		batch := newNote(header)
-		if order.sum += headerTerm(batch.baseOffset, batch.epoch); mode.first != nil {
+		order.sum += headerTerm(batch.baseOffset, batch.epoch)
+		if mode.first != nil {
 			mode.first.add(v, batch, position)
 		}
 		own := offsetEntry{relative: v.segment.relative(batch.lastOffset), position: int32(position)}

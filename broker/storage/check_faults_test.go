@@ -184,7 +184,8 @@ func TestCheckOfALargeSegmentWithGapsCoversOnlyTheBlocksOfTheRead(t *testing.T) 
 		r.must(r.store.Delete(r.keys.at(checkKind, 12)))
 		r.restart()
 		r.scrubFor(NewScrubber(r.manager, scrubWeek), time.Hour)
-		if r.restart(); len(written.marks) != 2 || !reflect.DeepEqual(r.segments[1].headers, written) {
+		r.restart()
+		if len(written.marks) != 2 || !reflect.DeepEqual(r.segments[1].headers, written) {
 			t.Fatalf("the scrub finds %+v instead of %+v", r.segments[1].headers, written)
 		}
 		middle := offsets[len(offsets)/3*2/3*3+2]

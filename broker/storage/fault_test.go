@@ -86,7 +86,8 @@ func TestEachFaultOfARunLosesNothingThatWasAcknowledged(t *testing.T) {
 				if !armed || !op.Kind.Changes() {
 					return nil
 				}
-				if count++; count == i {
+				count++
+				if count == i {
 					done = true
 					name = fmt.Sprintf("%s %s: %s", name, kind, op)
 					return injected(op)

@@ -105,7 +105,8 @@ func TestAFollowerKeepsTheProducersOfBeforeAGap(t *testing.T) {
 		_, err = l.MoveLocalStart(ceiling, "test")
 		mustSucceed(t, err)
 		state, err := l.producersAt(l.EndOffset())
-		if mustSucceed(t, err); len(state.snapshot()) != 1 {
+		mustSucceed(t, err)
+		if len(state.snapshot()) != 1 {
 			t.Errorf("a restart would find the producers %+v", state.snapshot())
 		}
 	})
@@ -114,7 +115,8 @@ func TestAFollowerKeepsTheProducersOfBeforeAGap(t *testing.T) {
 func TestATruncationIntoAGapEndsTheLogBeforeIt(t *testing.T) {
 	withGaps(t, func(t *testing.T, _ *disk, l *Log, ceiling int64) {
 		appendAbove(t, l, batchOf(2, 2000), ceiling)
-		if mustSucceed(t, truncate(l, ceiling-1)); l.EndOffset() != 3 {
+		mustSucceed(t, truncate(l, ceiling-1))
+		if l.EndOffset() != 3 {
 			t.Fatalf("the log ends at offset %d", l.EndOffset())
 		}
 		expectEpochs(t, l.Epochs(), epochFrom(2, 0))
@@ -131,7 +133,8 @@ func TestAGapStartsAfterTheMarkersOfItsLeaderEpoch(t *testing.T) {
 			mustSucceed(t, l.Roll())
 		}
 		appendAbove(t, l, batchOf(2, 2000), ceiling)
-		if mustSucceed(t, l.Roll()); l.GapStart(ceiling) != 5 {
+		mustSucceed(t, l.Roll())
+		if l.GapStart(ceiling) != 5 {
 			t.Errorf("the gap starts at offset %d", l.GapStart(ceiling))
 		}
 	})
@@ -155,12 +158,14 @@ func TestARejectedBatchOpensNoGap(t *testing.T) {
 func TestTheLastStableOffsetStaysBeforeAGapWhileTheFirstTransactionIsOpen(t *testing.T) {
 	withGaps(t, func(t *testing.T, _ *disk, l *Log, ceiling int64) {
 		appendAbove(t, l, inTransaction(batchOf(1, 2000, ofProducer(0))), ceiling)
-		if l.SetHighWatermark(l.EndOffset()); l.LastStableOffset() != 3 {
+		l.SetHighWatermark(l.EndOffset())
+		if l.LastStableOffset() != 3 {
 			t.Errorf("the last stable offset is %d", l.LastStableOffset())
 		}
 		appendTransactional(t, l, record.NewEndMarker(7, 0, 2000, record.EndMarker{Type: record.Commit}), 6)
 		mustSucceed(t, l.Flush())
-		if l.SetHighWatermark(l.EndOffset()); l.LastStableOffset() != ceiling+2 {
+		l.SetHighWatermark(l.EndOffset())
+		if l.LastStableOffset() != ceiling+2 {
 			t.Errorf("after the commit, the last stable offset is %d", l.LastStableOffset())
 		}
 	})

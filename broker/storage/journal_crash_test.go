@@ -36,7 +36,8 @@ func flushByRound(logs ...*Log) error {
 	dir.journal.flushAll(round)
 	for r := dir.committer.take(); r != nil; r = dir.committer.take() {
 		err := r.log.flushSegments()
-		if dir.committer.done(r); err != nil {
+		dir.committer.done(r)
+		if err != nil {
 			return err
 		}
 	}
@@ -128,7 +129,8 @@ func TestPowerCutAtEveryJournalOperationKeepsWhatWasFlushedAndBringsNothingBack(
 		d := &disk{store: store, fs: vfs.NewFaulty(mem, func(op vfs.Op) error {
 			recording.Lock()
 			defer recording.Unlock()
-			if recorder.chance = 0.3; strings.Contains(op.Name, journalPrefix) || strings.Contains(op.Name, generationPrefix) {
+			recorder.chance = 0.3
+			if strings.Contains(op.Name, journalPrefix) || strings.Contains(op.Name, generationPrefix) {
 				recorder.chance = 1
 			}
 			err := recorder.see(op)
@@ -155,7 +157,8 @@ func TestPowerCutAtEveryJournalOperationKeepsWhatWasFlushedAndBringsNothingBack(
 			point.name = fmt.Sprintf("seed %d %s", seed, point.name)
 			for _, dir := range []string{oldDir, newDir} {
 				lacking, found, err := findNotReplayed(point.disk.fs, dir, true)
-				if replays += len(lacking); err != nil || found.damage != nil && found.damage.Position > 0 {
+				replays += len(lacking)
+				if err != nil || found.damage != nil && found.damage.Position > 0 {
 					t.Fatalf("%s: the journal is damaged: %v, %v", point.name, found.damage, err)
 				}
 			}

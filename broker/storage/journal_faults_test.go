@@ -18,7 +18,8 @@ import (
 func (j *journaled) killAt(n int, work func() error) (killed bool) {
 	j.fault = func(op vfs.Op) error {
 		if op.Kind.Changes() {
-			if n--; n == 0 {
+			n--
+			if n == 0 {
 				killed = true
 				panic("killed")
 			}
@@ -56,7 +57,8 @@ func TestJournalSurvivesAPowerLossAfterAKill(t *testing.T) {
 			j.want = readAll(t, j.log, 0)
 			j.must(j.produce())
 			j.must(j.produce())
-			if j.expectSurvival(); t.Failed() {
+			j.expectSurvival()
+			if t.Failed() {
 				t.Fatalf("killed before change %d of a %s", n, what)
 			}
 		}
@@ -94,7 +96,8 @@ func TestJournalHasNoPartOfAFailedWriteAfterAnErasure(t *testing.T) {
 	j.must(j.EmptyJournals())
 	for _, name := range journalPaths(oldDir) {
 		data, err := vfs.ReadFile(j.mem, name)
-		if j.must(err); bytes.Contains(data, []byte("value 1 at")) {
+		j.must(err)
+		if bytes.Contains(data, []byte("value 1 at")) {
 			t.Errorf("%s has a record", name)
 		}
 	}
@@ -142,7 +145,8 @@ func TestJournalIsNotMissedInANewLogDirectory(t *testing.T) {
 	m, result := j.restart(j.mem, withDirs(oldDir, newDir), func(o *ManagerOptions) {
 		o.Expected = func(kafka.TopicIDPartition) kafka.UUID { return j.dirs[0].id }
 	})
-	if j.expectWhole(m); result.Truncated {
+	j.expectWhole(m)
+	if result.Truncated {
 		t.Error("a truncation is reported")
 	}
 }

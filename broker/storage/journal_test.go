@@ -76,7 +76,8 @@ func (j *journaled) expectWhole(m *Manager) {
 func (j *journaled) expectSurvival() {
 	j.t.Helper()
 	m, result := j.restart(j.mem.CrashCloneStrict())
-	if j.expectWhole(m); result.Truncated {
+	j.expectWhole(m)
+	if result.Truncated {
 		j.t.Error("a truncation is reported")
 	}
 }
@@ -141,7 +142,8 @@ func TestJournalThatIsDamagedOrMissingIsReported(t *testing.T) {
 		killed, cut := j.mem.KillClone(), j.mem.CrashCloneStrict()
 		j.must(c.harm(j, killed))
 		m, result := j.restart(killed)
-		if j.expectWhole(m); result.Truncated == c.torn || result.Torn != c.torn {
+		j.expectWhole(m)
+		if result.Truncated == c.torn || result.Torn != c.torn {
 			t.Errorf("%s: %+v", what, result)
 		}
 		j.must(c.harm(j, cut))
@@ -207,14 +209,16 @@ func TestJournalHasNoRecordsAfterAnErasureOrACleanStop(t *testing.T) {
 		marked := func() (files int) {
 			for _, name := range journalPaths(oldDir) {
 				data, err := vfs.ReadFile(j.mem.CrashCloneStrict(), name)
-				if j.must(err); bytes.Contains(data, []byte("value 1 at")) {
+				j.must(err)
+				if bytes.Contains(data, []byte("value 1 at")) {
 					files++
 				}
 			}
 			return files
 		}
 		before := marked()
-		if j.must(empty(j.Manager)); before != 2 || marked() != 0 {
+		j.must(empty(j.Manager))
+		if before != 2 || marked() != 0 {
 			t.Errorf("%d files had records, and %d still have", before, marked())
 		}
 		j.expectSurvival()

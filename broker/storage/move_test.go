@@ -242,7 +242,8 @@ func TestADestinationThatFailsOrIsFull(t *testing.T) {
 					if !strings.HasPrefix(op.Name, newDir) || !op.Kind.Changes() {
 						return nil
 					}
-					if seen++; seen-1 == failing {
+					seen++
+					if seen-1 == failing {
 						struck = true
 						return reason
 					}

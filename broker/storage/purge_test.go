@@ -33,7 +33,8 @@ func TestAPurgeKeepsADamagedLogUntilItsReplicaIsInSync(t *testing.T) {
 		if op.NewName == kept {
 			renamed <- struct{}{}
 		} else if op.Kind == vfs.OpSyncDir && len(renamed) > 0 {
-			if <-renamed; purgeTestTopic(m) == nil {
+			<-renamed
+			if purgeTestTopic(m) == nil {
 				t.Error("a purge succeeds right after the rename")
 			}
 		}

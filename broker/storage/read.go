@@ -291,7 +291,8 @@ func (v *segmentView) withIndexes(lookup func() error) error {
 	if err := lookup(); !isBadIndex(err) {
 		return err
 	}
-	if v.offsets = nil; v.maps != nil {
+	v.offsets = nil
+	if v.maps != nil {
 		v.distrustIndexes()
 	}
 	return lookup()

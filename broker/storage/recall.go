@@ -157,7 +157,8 @@ func (m *Manager) logRecallFailures(ctx context.Context, logs []*Log, errs []err
 		l.mu.Lock()
 		leads := l.leads
 		l.mu.Unlock()
-		if failed = append(failed, l.topicPartition); leads || cause == nil {
+		failed = append(failed, l.topicPartition)
+		if leads || cause == nil {
 			cause = fmt.Errorf("%s, before offset %d: %w", l.topicPartition, l.EndOffset(), errs[i])
 		}
 		if leads {

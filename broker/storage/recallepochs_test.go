@@ -112,7 +112,8 @@ func TestEarlierEpochsAreJoinedToTheKnownOnes(t *testing.T) {
 		"the bucket lacks them": {epochs.History{epochFrom(2, 30)}, epochs.History{epochFrom(2, 30)}, epochs.History{epochFrom(2, 30)}},
 	} {
 		epochs := leaderEpochs{entries: c.own}
-		if epochs.prepend(c.earlier, 30); !slices.Equal(epochs.entries, c.want) {
+		epochs.prepend(c.earlier, 30)
+		if !slices.Equal(epochs.entries, c.want) {
 			t.Errorf("%s: %v, want %v", name, epochs.entries, c.want)
 		}
 	}

@@ -46,7 +46,8 @@ func TestRecoveryAcceptsAWholeCopyOfASegmentWithAnotherSize(t *testing.T) {
 	}
 	m, l := d.restart(t, true)
 	defer closeManager(t, m)
-	if readAll(t, l, 2); l.Damage() != nil {
+	readAll(t, l, 2)
+	if l.Damage() != nil {
 		t.Error(l.Damage())
 	}
 }

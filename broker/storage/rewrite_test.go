@@ -305,7 +305,8 @@ func failAtAnyStepOfARewrite(t *testing.T, failed error) {
 			if !armed || !op.Kind.Changes() {
 				return nil
 			}
-			if seen++; seen == failing+1 {
+			seen++
+			if seen == failing+1 {
 				struck = op.Kind
 				return failed
 			}

@@ -117,7 +117,8 @@ func (l *Log) roll(baseOffset, now int64) error {
 	l.rolled = next.baseOffset
 	l.unsaved.Store(true)
 	l.partitionDirUnsynced = true
-	if l.producers.expire(now); l.config.Linked {
+	l.producers.expire(now)
+	if l.config.Linked {
 		l.producers.expireCopied(now)
 	}
 	pending := l.pendingStateOf(sealed, l.producers, next.baseOffset)

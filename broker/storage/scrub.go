@@ -112,7 +112,8 @@ func (c *Scrubber) sealed(due func(checkedAt int64) bool) (jobs []scrubJob, tota
 			if saved := s.checked.Load(); saved != nil {
 				job.checkedAt = saved.CheckedAt
 			}
-			if total += job.size; due(job.checkedAt) {
+			total += job.size
+			if due(job.checkedAt) {
 				jobs = append(jobs, job)
 			}
 		}
@@ -173,7 +174,8 @@ func (s *ScrubStatus) add(found Damaged) {
 	if found.Err == nil {
 		return
 	}
-	if s.Failed++; len(s.Findings) < maxScrubFindings {
+	s.Failed++
+	if len(s.Findings) < maxScrubFindings {
 		s.Findings = append(s.Findings, found)
 	}
 }

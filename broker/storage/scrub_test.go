@@ -57,7 +57,8 @@ func TestScrubOnRequestReportsCorruptionThatARestartDoesNotHide(t *testing.T) {
 		r := newResting(t)
 		r.flip(r.first(logSuffix), inFirstValue)
 		c := NewScrubber(r.manager, 0)
-		if r.scrubFor(c, scrubWeek); r.Damage() != nil {
+		r.scrubFor(c, scrubWeek)
+		if r.Damage() != nil {
 			t.Fatal("a disabled scrub has run")
 		}
 		c.Request()
@@ -67,11 +68,13 @@ func TestScrubOnRequestReportsCorruptionThatARestartDoesNotHide(t *testing.T) {
 		}
 		r.restart()
 		c = NewScrubber(r.manager, 0)
-		if r.scrubFor(c, time.Second); r.Damage() == nil {
+		r.scrubFor(c, time.Second)
+		if r.Damage() == nil {
 			t.Error("the restart has hidden the corruption")
 		}
 		r.flip(r.first(logSuffix), inFirstValue)
-		if r.scrubFor(c, time.Second); r.Damage() != nil {
+		r.scrubFor(c, time.Second)
+		if r.Damage() != nil {
 			t.Errorf("the file is intact again: %v", r.Damage())
 		}
 	})

@@ -26,7 +26,8 @@ func (v *segmentView) scrub(ctx context.Context, pause func(bytes int64)) error 
 	}
 	for position := int64(0); position < v.size; {
 		to := min((position/scrubStep+1)*scrubStep, v.size)
-		if pause(to - position); ctx.Err() != nil {
+		pause(to - position)
+		if ctx.Err() != nil {
 			return ctx.Err()
 		}
 		err := v.whileOpen(func() error {
@@ -40,7 +41,8 @@ func (v *segmentView) scrub(ctx context.Context, pause func(bytes int64)) error 
 			return err
 		}
 	}
-	if s.unreadableSince.Store(0); known != nil && s.damage.CompareAndSwap(known, nil) {
+	s.unreadableSince.Store(0)
+	if known != nil && s.damage.CompareAndSwap(known, nil) {
 		s.env.logger.Info("a corrupt segment is intact again", "segment", s.path(logSuffix))
 	}
 	return v.whileOpen(func() error {

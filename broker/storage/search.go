@@ -68,7 +68,8 @@ func (b *segmentBatches) SkipTo(timestamp, from int64) (skipped int64, err error
 	if err != nil {
 		return 0, err
 	}
-	if skipped = record.NoTimestamp; found { // all batches up to the index entry's offset are older than timestamp
+	skipped = record.NoTimestamp
+	if found { // all batches up to the index entry's offset are older than timestamp
 		from, skipped = max(from, v.segment.baseOffset+int64(older.relative)+1), older.timestamp
 	}
 	first, err := v.seek(b.scan, from)

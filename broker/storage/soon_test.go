@@ -152,7 +152,8 @@ func TestSoonPolicyTreatsAFailedWriteBackAsAFailedSync(t *testing.T) {
 		l.SetPolicy(FlushSoon)
 		c, calls := l.dir().committer, 0
 		c.writeStep = func(vfs.File, int64, int64) error {
-			if calls++; calls > 1 {
+			calls++
+			if calls > 1 {
 				return nil // Linux reports an error only once
 			}
 			return &fs.PathError{Op: string(vfs.OpSyncData), Err: errno}

@@ -37,7 +37,8 @@ func (l *Log) TruncateAs(epoch kafka.LeaderEpoch, offset int64) error {
 		return l.startAt(offset, allowed)
 	}
 	t, err := l.planTruncate(offset)
-	if unreadable = err; err != nil {
+	unreadable = err
+	if err != nil {
 		return storageError(fmt.Sprintf("truncate %s to %d", l.topicPartition, offset), err)
 	}
 	if t.endOffset < l.logStart.Load() { // the batch that contains the log start offset is removed too

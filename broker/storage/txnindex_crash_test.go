@@ -26,7 +26,8 @@ func TestAnAbortedTransactionSurvivesAPowerLossAfterAShutdown(t *testing.T) {
 		t.Fatal(err)
 	}
 	index := segmentPath(l.partitionDir().path(), 0, txnIndexSuffix)
-	if closeManager(t, m); !synced[index] {
+	closeManager(t, m)
+	if !synced[index] {
 		t.Error("the shutdown has not synced the transaction index")
 	}
 

@@ -117,7 +117,8 @@ func TestARetryGetsTheAnswerOfTheMarkers(t *testing.T) {
 		wantError(t, b.join("a", producer), kafka.None)
 		failures := 2
 		b.markers.failing(func(Marker) error {
-			if failures--; failures >= 0 {
+			failures--
+			if failures >= 0 {
 				return kafka.NotEnoughReplicas
 			}
 			return nil

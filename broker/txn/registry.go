@@ -207,7 +207,8 @@ func (r *registry) marked(j job, done []kafka.TopicPartition) (goesOn bool) {
 	if !ok || e.State != j.transaction.State || e.Producer != j.transaction.Producer {
 		return false
 	}
-	if e.Transaction = e.without(done); len(e.Partitions) != 0 {
+	e.Transaction = e.without(done)
+	if len(e.Partitions) != 0 {
 		return true
 	}
 	state := e.State

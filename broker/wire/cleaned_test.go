@@ -26,7 +26,8 @@ func TestCleanedOffsetsGoWithAFetch(t *testing.T) {
 		}
 	}
 	var tags kmsg.Tags
-	if tags.Set(cleanedTag, []byte("short")); Cleaned(&tags) != 0 {
+	tags.Set(cleanedTag, []byte("short"))
+	if Cleaned(&tags) != 0 {
 		t.Error("a field of another length counts")
 	}
 }

@@ -89,7 +89,8 @@ func ParseHeaderInto(req *Request, frame []byte, knownClientID string) error {
 	if !c.ok() {
 		return &MalformedError{Key: req.Key, Version: req.Version, What: "header: " + c.failure}
 	}
-	if req.ClientID = knownClientID; string(clientID) != knownClientID {
+	req.ClientID = knownClientID
+	if string(clientID) != knownClientID {
 		req.ClientID = string(clientID)
 	}
 	req.Body = frame[c.position:]

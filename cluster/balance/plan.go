@@ -112,7 +112,8 @@ func newPlanner(cluster Cluster, goal Goal) *planner {
 			racks[listed.Rack] = len(racks)
 		}
 		b := &broker{id: listed.ID, index: len(p.open), rack: racks[listed.Rack], role: listed.Role}
-		if p.brokers[b.id] = b; b.role == Open {
+		p.brokers[b.id] = b
+		if b.role == Open {
 			p.open = append(p.open, b)
 		}
 	}
@@ -128,7 +129,8 @@ func (p *planner) takePartitions(cluster Cluster) {
 	}
 	for i := range cluster.Partitions {
 		topic := cluster.Partitions[i].ID.Topic
-		if siblings[topic]++; siblings[topic] == 1 {
+		siblings[topic]++
+		if siblings[topic] == 1 {
 			numbers[topic] = int32(len(numbers))
 		}
 	}
@@ -148,7 +150,8 @@ func (p *planner) takePartitions(cluster Cluster) {
 				p.add(&one, p.brokers[id])
 			}
 		}
-		if one.was = slices.Clone(one.is); len(one.is) > 0 {
+		one.was = slices.Clone(one.is)
+		if len(one.is) > 0 {
 			p.partitions = append(p.partitions, one)
 		}
 	}

@@ -32,7 +32,8 @@ func clusterOf(brokers, partitions string) (c Cluster) {
 		}
 		fmt.Sscan(size, &p.Size.Bytes)
 		p.Size.Bytes *= gib
-		if p.Leader = p.Replicas[0]; strings.HasSuffix(text, "!") {
+		p.Leader = p.Replicas[0]
+		if strings.HasSuffix(text, "!") {
 			p.Leader = kafka.NoBroker
 		}
 		if strings.HasSuffix(text, "~") {

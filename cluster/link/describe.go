@@ -172,11 +172,13 @@ func (s *TopicStatus) describeCopy(topic image.TopicInfo, found logs, known *top
 			state, reason = Copying, ""
 		}
 		if worse(s.State, state) != s.State || state == s.State && s.Reason == "" {
-			if s.State, s.Reason = state, reason; state == Stopped {
+			s.State, s.Reason = state, reason
+			if state == Stopped {
 				s.Stop = r.Stop
 			}
 		}
-		if complete = complete && r != nil && r.SourceEnd >= 0; r != nil {
+		complete = complete && r != nil && r.SourceEnd >= 0
+		if r != nil {
 			current.bytes += r.Bytes
 			records, age := known.lag(r, now)
 			current.behind, behind = current.behind+records, max(behind, age)

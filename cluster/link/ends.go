@@ -41,7 +41,8 @@ func ReadEnds(ctx context.Context, client *source.Client, img *image.Image, meta
 	}
 	ends := make(Ends, len(partitions))
 	for tp, end := range client.Offsets(ctx, partitions, source.End) {
-		if ends[tp] = end.Value.Offset; end.Err != nil {
+		ends[tp] = end.Value.Offset
+		if end.Err != nil {
 			ends[tp] = UnknownEnd
 		}
 	}

@@ -38,7 +38,8 @@ func (p *promotion) force(ctx context.Context) (blockers []string, err error) {
 		}
 		polled := p.note(topic.ID, nil).sourceEnds
 		for i, tp := range partitionsOf(topic) {
-			if final[tp].SourceEnd = copied[tp].SourceEnd; i < len(polled) {
+			final[tp].SourceEnd = copied[tp].SourceEnd
+			if i < len(polled) {
 				final[tp].SourceEnd = max(final[tp].SourceEnd, polled[i])
 			}
 		}
@@ -163,7 +164,8 @@ func (p *promotion) warnOfSkippedInput() {
 			separate = append(separate, topic.Name)
 		}
 	}
-	if slices.Sort(separate); len(separate) > 0 {
+	slices.Sort(separate)
+	if len(separate) > 0 {
 		p.warn("%s in the topics that are promoted separately: %s", risk, listed(separate))
 	}
 	if len(purged) > 0 {

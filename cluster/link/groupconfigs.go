@@ -118,7 +118,8 @@ func (p *pass) followGroup(ctx context.Context, id string, theirs map[string]str
 	if err != nil {
 		return append(problems, fmt.Sprintf("failed to store them: %v", kafka.CodeOf(err)))
 	}
-	if last[id] = theirs; len(theirs) == 0 {
+	last[id] = theirs
+	if len(theirs) == 0 {
 		delete(last, id)
 	}
 	return problems

@@ -143,7 +143,8 @@ func (p *pass) record(err error, needed bool) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.known.failure = failure; p.metadata != nil {
+	p.known.failure = failure
+	if p.metadata != nil {
 		p.known.contactAt = p.Now().UnixMilli()
 	}
 	if err == nil {

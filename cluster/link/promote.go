@@ -153,7 +153,8 @@ func (p *promotion) outdated(ctx context.Context) (blockers []string) {
 	configs, img := p.source(p.link).Configs(ctx, namesOf(paused)), p.Metadata.Image()
 	for _, topic := range paused {
 		copied, rejected := p.followedConfigs(img, topic, configs[topic.Name])
-		if p.noteConfigs(topic.ID, configs[topic.Name], rejected); !maps.Equal(copied, topic.Link.Configs) {
+		p.noteConfigs(topic.ID, configs[topic.Name], rejected)
+		if !maps.Equal(copied, topic.Link.Configs) {
 			blockers = append(blockers,
 				fmt.Sprintf("the settings of topic %s have changed at the source, and it is paused", topic.Name))
 		}
@@ -242,7 +243,8 @@ func (p *promotion) store(ctx context.Context, final logs, view sourceView) erro
 	}
 	state, commits := image.LinkOpen, map[kafka.TopicPartition][]int64{}
 	for _, open := range p.result.Transactions {
-		if state = image.LinkEnding; open.Committed {
+		state = image.LinkEnding
+		if open.Committed {
 			commits[open.TopicPartition] = append(commits[open.TopicPartition], open.ProducerID)
 		}
 	}

@@ -150,7 +150,8 @@ func (r *resumption) plan(ctx context.Context, topic image.TopicInfo, found logs
 			r.cmd.Topics = append(r.cmd.Topics, changeTo(topic, image.LinkCopying, ""))
 		}
 	}
-	if r.names = append(r.names, topic.Name); !topic.Linked() {
+	r.names = append(r.names, topic.Name)
+	if !topic.Linked() {
 		r.open = append(r.open, topic)
 	}
 	return err

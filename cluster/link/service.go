@@ -100,7 +100,8 @@ func (s *Service) Run(ctx context.Context) error {
 			}
 		}
 		for _, t := range wanted {
-			if retry.Wake(t.changed); running[t] == nil {
+			retry.Wake(t.changed)
+			if running[t] == nil {
 				ctx, cancel := context.WithCancel(command.InTerm(ctx, t.term))
 				running[t] = cancel
 				group.Go(func() { defer cancel(); t.runPolls(ctx) })

@@ -53,7 +53,8 @@ func (p *pass) watch(ctx context.Context) {
 			if read[tp].Err != nil {
 				continue
 			}
-			if ends[i] = read[tp].Value.Offset; recreated[topic.Name] && i < len(topic.Link.Cuts) {
+			ends[i] = read[tp].Value.Offset
+			if recreated[topic.Name] && i < len(topic.Link.Cuts) {
 				ends[i] += topic.Link.Cuts[i].SourceEnd // offset the end so that all records of a recreated topic count as new
 			}
 		}

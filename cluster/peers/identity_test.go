@@ -31,7 +31,8 @@ func (h *harness) identified(answer func([]byte, io.Writer)) func([]byte, io.Wri
 		switch kmsg.Key(request[1]) {
 		case kmsg.DescribeCluster:
 			response := kmsg.NewPtrDescribeClusterResponse()
-			if response.ClusterID = h.peer.cluster.String(); !h.peer.unnamed {
+			response.ClusterID = h.peer.cluster.String()
+			if !h.peer.unnamed {
 				brokerinfo.Status{Broker: h.peer.id}.AddTo(response)
 			}
 			frame = response.AppendTo(append(frame, 0))

@@ -89,7 +89,8 @@ func (r *Rebalancer) conclude(ctx context.Context, img *image.Image, spec thrott
 	for _, id := range throttle.Read(now.Cluster).Partitions() {
 		if p, found := img.Partition(id); found {
 			topic, _ := img.TopicInfo(id.Topic)
-			if now.Topics[id.Topic] = topic.Configs; !p.Moving() {
+			now.Topics[id.Topic] = topic.Configs
+			if !p.Moving() {
 				arrived = append(arrived, kafka.TopicIDPartition{ID: topic.ID, Partition: id.Partition})
 			}
 		}

@@ -171,7 +171,8 @@ func (r *Rebalancer) plan(ctx context.Context, img *image.Image, cfg Config) {
 	if len(r.waiting) > 0 && r.planned.state == before && !r.due.IsZero() {
 		r.waiting, r.planned = nil, because(settling, "the last plan left work to do after firn.rebalance.quiet.ms")
 	}
-	if r.due = time.Now(); len(r.waiting) == 0 {
+	r.due = time.Now()
+	if len(r.waiting) == 0 {
 		r.due = r.due.Add(cfg.Quiet)
 		return
 	}

@@ -38,7 +38,8 @@ const (
 // Apply logs the elections and ISR changes in a metadata change. Register it as a metadata watcher.
 func (l *ChangeLog) Apply(img *image.Image, delta image.Delta) {
 	before := l.previous
-	if l.previous = img; before == nil || img.Controller != l.NodeID || len(delta.PartitionsChanged) == 0 {
+	l.previous = img
+	if before == nil || img.Controller != l.NodeID || len(delta.PartitionsChanged) == 0 {
 		return
 	}
 	changes := partitionChanges(before, img, delta.PartitionsChanged)

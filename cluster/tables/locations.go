@@ -113,7 +113,8 @@ func (m *Manager) planLocation(table Table, located Located) (change command.Alt
 			return change, err
 		}
 	}
-	if found.Table, found.Writer = table.Table, m.options.Config.writer(img); located.Writes {
+	found.Table, found.Writer = table.Table, m.options.Config.writer(img)
+	if located.Writes {
 		change.Ops = locationOps(topic.Configs, found, m.options.FirstWarehouse)
 	}
 	change.Resource, change.Name = command.ResourceTopic, topic.Name

@@ -75,7 +75,8 @@ func (t *task) apply(r Report, now time.Time) {
 	s := &t.status
 	t.running, t.crashes = false, 0
 	s.Rows, s.DeadLetters, s.Missed = s.Rows+r.Rows, s.DeadLetters+r.DeadLetters, s.Missed+r.Missed
-	if s.Location = cmp.Or(r.Location, s.Location); r.Start != nil {
+	s.Location = cmp.Or(r.Location, s.Location)
+	if r.Start != nil {
 		s.Start = r.Start
 	}
 	if r.Next != nil {

@@ -51,7 +51,8 @@ func (m *Manager) supervise(ctx context.Context) error {
 	}
 	disconnect()
 	running.Wait()
-	if err = wait(); died {
+	err = wait()
+	if died {
 		return fmt.Errorf("the export process has ended: %w", cmp.Or(err, errors.New("it was stopped")))
 	}
 	return nil
@@ -69,7 +70,8 @@ func (m *Manager) startJobs(ctx context.Context, conn *duplex.Conn, running *syn
 		m.lastJob++
 		job := Job{ID: m.lastJob, Table: t.table, Config: m.options.Config.of(t.table), Erasure: t.erasure}
 		delay := next % t.table.Interval
-		if next += stagger; t.crashes > 1 {
+		next += stagger
+		if t.crashes > 1 {
 			delay += time.Duration(m.options.Rand.Int64N(int64(suspectWindow << min(t.crashes, maxSuspectDoublings))))
 		}
 		wanted, cancel := context.WithCancelCause(ctx)

@@ -29,7 +29,8 @@ func failingOver(t *testing.T) *fakeBroker {
 				r.ApiKeys = append(r.ApiKeys, kmsg.ApiVersionsResponseApiKey{ApiKey: key, MaxVersion: version})
 			}
 		case *kmsg.MetadataResponse:
-			if b.metadata(r); !listed.Load() {
+			b.metadata(r)
+			if !listed.Load() {
 				r.Brokers = append(r.Brokers, kmsg.MetadataResponseBroker{NodeID: 1, Host: "127.0.0.1", Port: port})
 			}
 		case *kmsg.FindCoordinatorResponse:

@@ -327,7 +327,8 @@ func (r *historyRig) compareObjects() {
 		for _, month := range r.history(topic).Months {
 			got = append(got, month.Month)
 		}
-		if slices.Sort(want); len(want) < 2 || !slices.Equal(got, slices.Compact(want)) {
+		slices.Sort(want)
+		if len(want) < 2 || !slices.Equal(got, slices.Compact(want)) {
 			r.t.Errorf("%s has objects in the months %v, want %v", topic, got, want)
 		}
 	}

@@ -40,7 +40,8 @@ func followGuide(t *testing.T, page, source, target string) func(words ...string
 	})
 	return func(words ...string) {
 		t.Helper()
-		if expect(t, 0, commands[0][1], words...); t.Failed() {
+		expect(t, 0, commands[0][1], words...)
+		if t.Failed() {
 			t.FailNow()
 		}
 		commands = commands[1:]

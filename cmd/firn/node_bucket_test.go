@@ -297,7 +297,8 @@ type breaking struct {
 }
 
 func (b *breaking) Write(data []byte) (int, error) {
-	if b.writes--; b.writes < 0 {
+	b.writes--
+	if b.writes < 0 {
 		if err := b.then(); err != nil {
 			return 0, err
 		}

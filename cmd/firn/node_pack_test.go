@@ -142,7 +142,8 @@ func TestTheFlightsArePackedToAFifth(t *testing.T) {
 		t.Fatal(err)
 	}
 	p := status.Partitions[0]
-	if t.Logf("%d plain bytes are stored in %d", p.PlainBytes, p.Bytes); p.Bytes > p.PlainBytes/5 {
+	t.Logf("%d plain bytes are stored in %d", p.PlainBytes, p.Bytes)
+	if p.Bytes > p.PlainBytes/5 {
 		t.Error("that is more than a fifth")
 	}
 }

@@ -23,7 +23,8 @@ func TestWindowSelectsWhatAFullScanDoes(t *testing.T) {
 	bounded := 0
 	for file, tail := range r.tails() {
 		if tail.TimeBounds.Min.Known {
-			if bounded++; tail.BaseOffset < oldEnd {
+			bounded++
+			if tail.BaseOffset < oldEnd {
 				t.Errorf("the recorded segment %s has time bounds", file)
 			}
 		}

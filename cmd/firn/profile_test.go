@@ -140,7 +140,8 @@ func TestProfileSecretsAreNotSentInPlaintextOrToAnotherIssuer(t *testing.T) {
 	check := func(status int, line string, want bool) {
 		t.Helper()
 		authorized.Store(false)
-		if o.expect(t, status, line); authorized.Load() != want {
+		o.expect(t, status, line)
+		if authorized.Load() != want {
 			t.Errorf("firn %s: credentials were sent: %t", line, !want)
 		}
 	}
@@ -168,7 +169,8 @@ func TestProfileLeavesTheCredentialsOfTheEnvironmentToAnotherURL(t *testing.T) {
 	} {
 		t.Setenv("FIRN_CLIENT_"+name, value)
 	}
-	if o.expect(t, cli.ExitFailed, "cluster health --http "+other); !authorized.Load() {
+	o.expect(t, cli.ExitFailed, "cluster health --http "+other)
+	if !authorized.Load() {
 		t.Error("the credentials were not sent")
 	}
 }
@@ -188,7 +190,8 @@ func TestProfileCredentialsGoOnlyToItsOwnURLs(t *testing.T) {
 		t.Run(test.variable, func(t *testing.T) {
 			check := func(line string, want bool, note string) {
 				authorized.Store(!want)
-				if o.expect(t, test.status, line+" --profile prod", note); authorized.Load() != want {
+				o.expect(t, test.status, line+" --profile prod", note)
+				if authorized.Load() != want {
 					t.Errorf("firn %s: credentials were sent: %t", line, !want)
 				}
 			}

@@ -107,7 +107,8 @@ func testInterrupt(t *testing.T, s shell) {
 		ended <- run(ctx, s.args("reassign execute slow --to 2 --throttle 1k"), streams{out: io.Discard, err: errs})
 	}()
 	s.until(t, "reassign status", "1 reassignment in progress")
-	if interrupt(); <-ended != cli.ExitFailed || !strings.Contains(errs.String(), "1 reassignment in progress will continue") {
+	interrupt()
+	if <-ended != cli.ExitFailed || !strings.Contains(errs.String(), "1 reassignment in progress will continue") {
 		t.Errorf("the interrupted command says %q", errs)
 	}
 	s.says(t, "reassign status", 0, "at 1.0 KiB/s")

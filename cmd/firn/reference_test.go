@@ -36,7 +36,8 @@ func commandReference(root *cobra.Command) string {
 		path := cmd.CommandPath()
 		fmt.Fprintf(&page, "| [`%s`](#%s) | %s |\n", path, strings.ReplaceAll(path, " ", "-"), markdown(cmd.Short))
 		cmd.Flags().VisitAll(func(flag *pflag.Flag) {
-			if uses[flagIdentity(flag)]++; uses[flagIdentity(flag)] == commonFlagUses && common.Lookup(flag.Name) == nil {
+			uses[flagIdentity(flag)]++
+			if uses[flagIdentity(flag)] == commonFlagUses && common.Lookup(flag.Name) == nil {
 				common.AddFlag(flag)
 			}
 		})

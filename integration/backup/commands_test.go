@@ -123,7 +123,8 @@ func TestVerificationHasADamagedBackupCopiedAgain(t *testing.T) {
 			testbed.ExpectEqual(c.T, "findings before the damage", verify(c, broker, "data"), "")
 			keys := objects(c, test.folder)
 			key := keys[len(keys)-1]
-			if test.damage(c, key); test.depth == "data" {
+			test.damage(c, key)
+			if test.depth == "data" {
 				testbed.ExpectEqual(c.T, "findings without reading", verify(c, broker, "tails"), "")
 			}
 			testbed.ExpectEqual(c.T, "findings", verify(c, broker, test.depth), test.kind+" "+key)

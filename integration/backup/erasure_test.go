@@ -96,7 +96,8 @@ func (e *erasing) await(stage image.ErasureStage) {
 
 func (e *erasing) expectNoCopy() {
 	e.Helper()
-	if e.await(image.ErasureDone); len(e.copies()) > 0 {
+	e.await(image.ErasureDone)
+	if len(e.copies()) > 0 {
 		e.Fatalf("the erasure is done, but the key is in %q", e.copies())
 	}
 }

@@ -40,7 +40,8 @@ func TestASmallNodeUploadsSmallObjectsAndCompressesOnlyTheFirst(t *testing.T) {
 		var total int64
 		for _, key := range objects(c, "records") {
 			size := testbed.Try(c.Bucket.Stat(c.Ctx(), key)).OrFail(t).Size
-			if total += size; size > memory/6 {
+			total += size
+			if size > memory/6 {
 				t.Errorf("six objects of %d bytes exceed the memory limit", size)
 			}
 		}

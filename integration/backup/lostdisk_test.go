@@ -59,7 +59,8 @@ func expectBack(c *testbed.Cluster, words string, lost int64) {
 	c.Sleep(time.Second)
 	testbed.ExpectEqual(c.T, "records", committed(c, "t", 0), words)
 	record := &kgo.Record{Topic: "t", Value: []byte("new")}
-	if c.Produce(c.Client(), record); record.Offset <= lost {
+	c.Produce(c.Client(), record)
+	if record.Offset <= lost {
 		c.Errorf("a new record has offset %d, and a lost one had %d", record.Offset, lost)
 	}
 	testbed.ExpectEqual(c.T, "records after a write", committed(c, "t", 0), words+" new")

@@ -27,7 +27,8 @@ func TestBackupAloneKeepsAnEmptyNodeFromCreatingACluster(t *testing.T) {
 		testbed.ExpectEqual(c.T, "segments", len(c.Segments()), 0)
 		c.Start(1)
 		process := c.Members[1].Process
-		if <-process.Started; process.Err == nil {
+		<-process.Started
+		if process.Err == nil {
 			c.Fatal("the node has created an empty cluster")
 		}
 		c.Members[1].Process = nil
@@ -50,7 +51,8 @@ func TestCheckpointAloneKeepsAnEmptyNodeFromCreatingACluster(t *testing.T) {
 			testbed.ExpectEqual(c.T, "objects with records", len(c.Segments())+len(objects(c, "")), 0)
 			c.Start(1)
 			process := c.Members[1].Process
-			if <-process.Started; process.Err == nil {
+			<-process.Started
+			if process.Err == nil {
 				c.Fatal("the node has created an empty cluster")
 			}
 			c.Members[1].Process = nil

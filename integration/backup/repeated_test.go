@@ -84,7 +84,8 @@ func loseRecord(c *testbed.Cluster) {
 func TestResumedRestoreKeepsItsPoint(t *testing.T) {
 	for _, otherDirectories := range []bool{false, true} {
 		inCluster(t, 1, nil, func(c *testbed.Cluster) {
-			if splitTransaction(c); otherDirectories {
+			splitTransaction(c)
+			if otherDirectories {
 				c.Wipe(1)
 			}
 			expectExact(c, restore(c, firn.RestoreOptions{}))

@@ -35,7 +35,8 @@ func expectState(c *testbed.Cluster, state, reason string) (lost map[string]int6
 		"the dry run": dryRun,
 	} {
 		found := slices.ContainsFunc(risk.Reasons, func(r view.RiskReason) bool { return r.Kind == reason })
-		if lost[where] = risk.Lost; risk.State != state || found != (reason != "") {
+		lost[where] = risk.Lost
+		if risk.State != state || found != (reason != "") {
 			c.Errorf("%s is %s for %+v, want %s for %q", where, risk.State, risk.Reasons, state, reason)
 		}
 	}

@@ -150,7 +150,8 @@ func (r *backupRun) run(ctx context.Context, load openLoad) (done int64, values 
 	if (after > before) != (r.interval > 0) {
 		return 0, nil, fmt.Errorf("the broker paused for %g s with an interval of %v", after-before, r.interval)
 	}
-	if values = open.values; after > before { // the base has no value
+	values = open.values
+	if after > before { // the base has no value
 		values[report.Paused] = 100 * (after - before) / open.elapsed.Seconds()
 	}
 	full := sample{values: report.Values{}}
@@ -169,7 +170,8 @@ func (r *backupRun) flatOut(ctx context.Context, full *sample, values report.Val
 		}
 		full.bytes += sent
 	}
-	if values[report.Unthrottled] = float64(full.bytes) / 1e6 / full.elapsed.Seconds(); r.interval == 0 {
+	values[report.Unthrottled] = float64(full.bytes) / 1e6 / full.elapsed.Seconds()
+	if r.interval == 0 {
 		return nil
 	}
 	err := every(ctx, 200*time.Millisecond, 2*time.Minute, func(ctx context.Context) error {

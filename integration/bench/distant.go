@@ -99,7 +99,8 @@ func (b *bench) dropDistant() {
 	for _, topic := range b.distant.topics {
 		err = errors.Join(err, os.RemoveAll(topic.dir))
 	}
-	if b.distant = nil; err != nil {
+	b.distant = nil
+	if err != nil {
 		b.say("end the model of Amazon S3: %v", err)
 	}
 }

@@ -133,7 +133,8 @@ func (b *bench) restartAfterLoad(ctx context.Context, kind brokerKind) (_ report
 	if err != nil {
 		return nil, err
 	}
-	if r.kill(); kind == firnOS {
+	r.kill()
+	if kind == firnOS {
 		err = r.sync()
 	} else {
 		err = r.checkJournal(sent)

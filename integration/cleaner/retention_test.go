@@ -310,7 +310,8 @@ func TestRetentionKeepsEarliestOffsetFetchable(t *testing.T) {
 					code, bytes := fetchAt(s, "t", at)
 					switch {
 					case code == kerr.OffsetOutOfRange.Code:
-						if gone++; s.OffsetAt("t", testbed.Earliest) <= at {
+						gone++
+						if s.OffsetAt("t", testbed.Earliest) <= at {
 							t.Errorf("offset %d is out of range, and the earliest there is", at)
 						}
 					case code != 0 || bytes == 0:

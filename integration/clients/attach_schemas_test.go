@@ -120,7 +120,8 @@ func TestAttachedTopicsAreDecodedAndExportedWithTheSchemasOfTheirSource(t *testi
 		_, page := n.Get(view.PathMessages + "/" + topic)
 		n.expect(page, field)
 		out := n.run("export "+topic+" --iceberg --schema registry -f json --to "+filepath.Join(lake, field), "")
-		if n.expect(tableMetadata(filepath.Join(lake, field))+out, `"`+field+`"`, "status 0"); topic != "orders" {
+		n.expect(tableMetadata(filepath.Join(lake, field))+out, `"`+field+`"`, "status 0")
+		if topic != "orders" {
 			n.expect(strings.ReplaceAll(out, " ", ""), `"broker_bytes":0`)
 		}
 		n.expect(n.run("topic alter "+topic+" -c firn.export.schema=registry -c firn.export.interval.ms=1000 -c firn.export.table=shop."+field, ""), "status 0")

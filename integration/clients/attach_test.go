@@ -45,7 +45,8 @@ func TestGroupsReplayThroughReadReplicas(t *testing.T) {
 	var loseNext atomic.Bool
 	proxy := process.ProxyS3(t, s3)
 	proxy.Set(func(r *http.Request) process.Fault {
-		if reads.Add(1); r.Method != http.MethodGet && r.Method != http.MethodHead {
+		reads.Add(1)
+		if r.Method != http.MethodGet && r.Method != http.MethodHead {
 			t.Errorf("a replica has sent %s %s", r.Method, r.URL)
 		}
 		if strings.HasSuffix(r.URL.Path, ".seg") && loseNext.Swap(false) {
@@ -91,7 +92,8 @@ func TestGroupsReplayThroughReadReplicas(t *testing.T) {
 	for _, how := range [][]string{nil, {"--from-bucket"}} {
 		loseNext.Store(true)
 		consume := owner.CLI(append([]string{"consume", mergedTopic, "-p", "0"}, how...)...)
-		if consume.Env = s3.OwnerEnvironment(); want == "" || consume.Output(t) != want {
+		consume.Env = s3.OwnerEnvironment()
+		if want == "" || consume.Output(t) != want {
 			t.Errorf("firn consume %s prints other records than at the source", how)
 		}
 	}
@@ -101,7 +103,8 @@ func TestGroupsReplayThroughReadReplicas(t *testing.T) {
 	owner.CLI("tier", "detach", attached.Cluster).Output(t)
 	owner.CLI("tier", "gc", "--now").Output(t)
 	owner.Stop()
-	if t.Logf("%d groups, %d records, %d requests of replicas", len(groups.read), len(source.written), reads.Load()); reads.Load() == 0 {
+	t.Logf("%d groups, %d records, %d requests of replicas", len(groups.read), len(source.written), reads.Load())
+	if reads.Load() == 0 {
 		t.Error("the replicas have bypassed the proxy")
 	}
 }

@@ -82,7 +82,8 @@ func (d *disasters) expectExactCounts() {
 		}
 	}
 	for _, entry := range d.committed(output) {
-		if counted[entry.key]++; entry.value != fmt.Sprint(counted[entry.key]) {
+		counted[entry.key]++
+		if entry.value != fmt.Sprint(counted[entry.key]) {
 			d.t.Fatalf("disaster %d: the output has %v, want the count %d", d.round, entry, counted[entry.key])
 		}
 	}

@@ -126,7 +126,8 @@ func (c *doomedCluster) awaitUploads() map[partitionOf]int64 {
 	ends := map[partitionOf]int64{}
 	awaitSuccess(c.t, func() error {
 		for _, p := range c.tiered() {
-			if ends[partitionOf{p.Topic, p.Partition}] = p.End; p.UploadLagBytes != 0 {
+			ends[partitionOf{p.Topic, p.Partition}] = p.End
+			if p.UploadLagBytes != 0 {
 				return fmt.Errorf("an upload is pending: %+v", p)
 			}
 		}

@@ -65,7 +65,8 @@ func (d *disasters) resumeConsumer() {
 			d.t.Fatalf("the consumer is at %v, and the logs end at %v: %v", d.stored, ends, err)
 		}
 		for _, r := range fetches.Records() {
-			if d.stored[partitionOf{r.Topic, r.Partition}] = r.Offset + 1; !r.Attrs.IsControl() {
+			d.stored[partitionOf{r.Topic, r.Partition}] = r.Offset + 1
+			if !r.Attrs.IsControl() {
 				d.consumed = append(d.consumed, newLogEntry(r.Topic, r.Partition, r.Offset, r.Key, r.Value))
 			}
 		}
@@ -215,7 +216,8 @@ func (d *disasters) importedRows() (rows, records map[string]int) {
 	slices.Sort(keys)
 	for i, key := range keys {
 		name, _, _ := strings.Cut(key, "/")
-		if records[name]++; i == 0 || key != keys[i-1] {
+		records[name]++
+		if i == 0 || key != keys[i-1] {
 			rows[name]++
 		}
 	}

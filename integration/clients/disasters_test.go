@@ -273,7 +273,8 @@ func (d *disasters) noteLosses(before []logEntry, ends map[partitionOf]int64) (s
 	d.t.Helper()
 	seen := map[partitionOf]int64{}
 	for _, entry := range before {
-		if seen[entry.partitionOf] = entry.offset + 1; entry.offset < ends[entry.partitionOf] {
+		seen[entry.partitionOf] = entry.offset + 1
+		if entry.offset < ends[entry.partitionOf] {
 			survivors = append(survivors, entry)
 		}
 	}

@@ -214,7 +214,8 @@ func (s linkSide) read(topic string) [][]string {
 		fetches := client.PollFetches(ctx)
 		s.m.must(fetches.Err())
 		for _, r := range fetches.Records() {
-			if next[r.Partition] = r.Offset + 1; !r.Attrs.IsControl() {
+			next[r.Partition] = r.Offset + 1
+			if !r.Attrs.IsControl() {
 				values[r.Partition] = append(values[r.Partition], string(r.Value))
 			}
 		}

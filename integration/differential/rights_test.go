@@ -96,7 +96,8 @@ func TestRightsAreThoseOfApacheKafka(t *testing.T) {
 			t.Errorf("%s: kafka %s, firn %s", where, f.kafka, f.firn)
 		}
 	}
-	if t.Logf("%d requests, of which %d were refused", len(steps[0]), rejections); len(used) != len(otherRights) {
+	t.Logf("%d requests, of which %d were refused", len(steps[0]), rejections)
+	if len(used) != len(otherRights) {
 		t.Errorf("of the listed differences only these occur: %v", used)
 	}
 }

@@ -189,7 +189,8 @@ func TestErasureNamesWhatBlocksIt(t *testing.T) {
 		e.PutObject(key, intact)
 		leader.SetRules()
 		before := e.progress().Records
-		if e.expectBlocked("legal hold"); e.progress().Records != before {
+		e.expectBlocked("legal hold")
+		if e.progress().Records != before {
 			t.Error("records were erased under the hold")
 		}
 		e.Configure(4, "t", "firn.hold=false")
@@ -249,7 +250,8 @@ func TestErasureRemovesAbortedAndHiddenRecords(t *testing.T) {
 			t.Errorf("the dry run returns %+v", got)
 		}
 		e.order()
-		if e.Sleep(5 * time.Second); !strings.Contains(fmt.Sprint(e.progress().Waiting), "open transaction") {
+		e.Sleep(5 * time.Second)
+		if !strings.Contains(fmt.Sprint(e.progress().Waiting), "open transaction") {
 			t.Errorf("the erasure waits for %q", e.progress().Waiting)
 		}
 		testbed.Must(t, client.EndTransaction(e.Ctx(), kgo.TryAbort))

@@ -67,7 +67,8 @@ func (e *erasing) write(count int, options ...kgo.Opt) {
 	defer client.Close()
 	records := testbed.Numbered("t", 0, len(e.kept)+len(e.doomed), count, 100)
 	for i, r := range records {
-		if r.Timestamp = time.Now().AddDate(-1, 0, 0); i%40 == 25 {
+		r.Timestamp = time.Now().AddDate(-1, 0, 0)
+		if i%40 == 25 {
 			r.Key, e.doomed = []byte(testbed.ErasedKey), append(e.doomed, r)
 		} else {
 			e.kept = append(e.kept, r)

@@ -235,7 +235,8 @@ func eraseDialect(e *erasing, d dialect) {
 		}
 	}
 	status := e.awaitAll()
-	if testbed.ExpectWords(e.T, status, `"records":24,`, `"table_rows":30,`); strings.Contains(status, "cannot be decoded") {
+	testbed.ExpectWords(e.T, status, `"records":24,`, `"table_rows":30,`)
+	if strings.Contains(status, "cannot be decoded") {
 		e.Errorf("the receipt has a limit that does not apply: %s", status)
 	}
 	e.AwaitRows("web.t", 120)

@@ -109,7 +109,8 @@ func (e *erasing) eraseOne(query, id string) {
 	e.post(1, view.PathErasureDryRun+"/t?"+query, id, 200, `"records":1,`, `"obstacles":[]`)
 	e.eraseThrough(1, query, id)
 	status := e.awaitAll()
-	if testbed.ExpectWords(e.T, status, `"records":1,`, `"table_rows":1,`); strings.Contains(status, inAnotherForm) {
+	testbed.ExpectWords(e.T, status, `"records":1,`, `"table_rows":1,`)
+	if strings.Contains(status, inAnotherForm) {
 		e.Errorf("the receipt has a limit that does not apply: %s", status)
 	}
 }

@@ -40,7 +40,8 @@ func TestShareGroupSurvivesFailovers(t *testing.T) {
 			c.Begin(ids...)
 		}
 		w.Await(w.Seen, 2000)
-		if w.Stop(); len(w.Active) != 3 {
+		w.Stop()
+		if len(w.Active) != 3 {
 			t.Errorf("%d of 3 consumers got records", len(w.Active))
 		}
 	})
@@ -92,7 +93,8 @@ func TestShareGroupGetsNewRecordsAtOldOffsets(t *testing.T) {
 		next := c.StartWorkers(1, testbed.AcceptRecord)
 		defer next.Stop()
 		next.Await(next.Confirmed, 15)
-		if next.Stop(); len(next.Seen) != 15 {
+		next.Stop()
+		if len(next.Seen) != 15 {
 			t.Errorf("%d records are delivered after the unclean election, want 15", len(next.Seen))
 		}
 	})

@@ -57,14 +57,16 @@ func (s *streamsThread) beat(want ...kafka.Errno) {
 		request = apitest.StreamsJoin(s.group, s.id, apitest.Aggregation(s.group, "in")...)
 	}
 	response := s.send(request, want...).(*kmsg.StreamsGroupHeartbeatResponse)
-	if s.epoch, s.status = response.MemberEpoch, fmt.Sprint(response.Status); response.ActiveTasks != nil {
+	s.epoch, s.status = response.MemberEpoch, fmt.Sprint(response.Status)
+	if response.ActiveTasks != nil {
 		s.active, s.standby = response.ActiveTasks, response.StandbyTasks
 	}
 }
 
 func (s *streamsThread) expectStatus(words string) {
 	s.c.Helper()
-	if s.beat(); !strings.Contains(s.status, words) {
+	s.beat()
+	if !strings.Contains(s.status, words) {
 		s.c.Fatalf("the status is %s, want %q", s.status, words)
 	}
 }

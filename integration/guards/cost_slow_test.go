@@ -38,7 +38,8 @@ func TestNoKafkaRequestCostsMoreThanIsReserved(t *testing.T) {
 			}
 			names := apitest.Names{Topic: cmp.Or(row.topic, "t"), TopicID: id, Group: cmp.Or(row.group, "classic"), TransactionalID: "any"}
 			base := func() kmsg.Request {
-				if groups++; row.group == ownGroup {
+				groups++
+				if row.group == ownGroup {
 					names.Group = fmt.Sprintf("own-%06d", groups)
 				}
 				if row.build != nil {
@@ -54,7 +55,8 @@ func TestNoKafkaRequestCostsMoreThanIsReserved(t *testing.T) {
 					allowed.must(t, names.Request(wire.KeyShareFetch))
 				}
 				o := allowed.send(t, request)
-				if checkCost(t, name, request, o); o.response == nil && api.Key != wire.KeySASLAuthenticate {
+				checkCost(t, name, request, o)
+				if o.response == nil && api.Key != wire.KeySASLAuthenticate {
 					t.Errorf("%s: the connection was closed", name)
 				}
 				o = stranger.send(t, request)

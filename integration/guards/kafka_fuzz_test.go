@@ -74,18 +74,21 @@ func FuzzShareRequestCost(f *testing.F) {
 		}
 		switch r := request.(type) { // into the open session
 		case *kmsg.ShareFetchRequest:
-			if r.GroupID, r.MemberID, r.ShareSessionEpoch, r.MaxWaitMillis = open.GroupID, open.MemberID, 1, 0; len(r.Topics) > 0 {
+			r.GroupID, r.MemberID, r.ShareSessionEpoch, r.MaxWaitMillis = open.GroupID, open.MemberID, 1, 0
+			if len(r.Topics) > 0 {
 				r.Topics[0].TopicID = names.TopicID
 			}
 		case *kmsg.ShareAcknowledgeRequest:
-			if r.GroupID, r.MemberID, r.ShareSessionEpoch = open.GroupID, open.MemberID, 1; len(r.Topics) > 0 {
+			r.GroupID, r.MemberID, r.ShareSessionEpoch = open.GroupID, open.MemberID, 1
+			if len(r.Topics) > 0 {
 				r.Topics[0].TopicID = names.TopicID
 			}
 		}
 		c.must(t, names.Request(wire.KeyProduce))
 		c.must(t, &open)
 		o := c.send(t, request)
-		if checkCost(t, fmt.Sprintf("%T", request), request, o); o.response == nil {
+		checkCost(t, fmt.Sprintf("%T", request), request, o)
+		if o.response == nil {
 			t.Fatal("the connection was closed")
 		}
 	})

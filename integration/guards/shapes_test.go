@@ -69,7 +69,8 @@ func fill(v reflect.Value, path []string, s shape, count int) {
 		list := reflect.MakeSlice(v.Type(), count, count)
 		for i := range count {
 			entry := list.Index(i)
-			if entry.Set(v.Index(0)); s != repeated {
+			entry.Set(v.Index(0))
+			if s != repeated {
 				vary(entry, i)
 			}
 		}

@@ -268,7 +268,8 @@ func BenchmarkPageOfTopics(b *testing.B) {
 			for b.Loop() {
 				answer := testbed.Try(client.Get(url)).OrFail(b)
 				page := string(testbed.Try(io.ReadAll(answer.Body)).OrFail(b))
-				if answer.Body.Close(); !strings.Contains(page, fmt.Sprint(`"total":`, count)) || !strings.Contains(page, `"silent":[]`) {
+				answer.Body.Close()
+				if !strings.Contains(page, fmt.Sprint(`"total":`, count)) || !strings.Contains(page, `"silent":[]`) {
 					b.Fatal(page)
 				}
 			}

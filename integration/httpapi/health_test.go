@@ -171,7 +171,8 @@ func TestMaintenanceVerifiesWholeCluster(t *testing.T) {
 func expectCause(c *testbed.Cluster, id int, words ...string) {
 	c.Helper()
 	found := c.Findings(id)
-	if testbed.ExpectWords(c.T, found, words...); strings.Contains(found, "Wait") {
+	testbed.ExpectWords(c.T, found, words...)
+	if strings.Contains(found, "Wait") {
 		c.Errorf("node %d advises waiting: %s", id, found)
 	}
 }

@@ -87,7 +87,8 @@ func (f *folder) write() {
 	for name, rows := range f.files {
 		var text []byte
 		for _, r := range rows {
-			if text = fmt.Appendf(text, `{"n":%d,"text":"%03000d"`, r.n, 0); !r.bad {
+			text = fmt.Appendf(text, `{"n":%d,"text":"%03000d"`, r.n, 0)
+			if !r.bad {
 				text = append(text, '}')
 			}
 			text = append(text, '\n')
@@ -191,7 +192,8 @@ func TestEachRowArrivesOnceWhileFilesChangeAndRunsAreKilled(t *testing.T) {
 					for range f.random.IntN(4) {
 						f.change()
 					}
-					if f.write(); f.random.IntN(2) == 0 {
+					f.write()
+					if f.random.IntN(2) == 0 {
 						f.finish()
 						f.check()
 					} else if killed, _ := f.run(1 + f.random.Int64N(25)); killed {
@@ -203,7 +205,8 @@ func TestEachRowArrivesOnceWhileFilesChangeAndRunsAreKilled(t *testing.T) {
 			})
 		})
 	}
-	if t.Log(counts); counts["kills"] == 0 || counts["refusals"] == 0 {
+	t.Log(counts)
+	if counts["kills"] == 0 || counts["refusals"] == 0 {
 		t.Error("the runs were not both killed and refused")
 	}
 }

@@ -139,7 +139,8 @@ func (h *history) write() {
 	}
 	r := &kgo.Record{Topic: "t", Offset: int64(len(h.records)), Key: []byte(pick(h, []string{"x", "1", "2026-03-01 00:00"}))}
 	r.Headers = []kgo.RecordHeader{{Key: "h", Value: []byte(pick(h, []string{"x", "y", ""}))}}
-	if r.Value = []byte(`{"c":{` + strings.Join(members, ",") + "}}"); h.encoder != nil {
+	r.Value = []byte(`{"c":{` + strings.Join(members, ",") + "}}")
+	if h.encoder != nil {
 		r.Value = testbed.Try(h.encoder.EncodeJSON(r.Value)).OrFail(h.T)
 	}
 	h.records = append(h.records, r)
@@ -249,7 +250,8 @@ func TestEvolvingSchemasGiveTheSameResultsWithAndWithoutTheIndex(t *testing.T) {
 				}
 			})
 		}
-		if t.Logf("%q: the index of a field helped %d searches", kind, useful); useful < int(count) && count > 10 {
+		t.Logf("%q: the index of a field helped %d searches", kind, useful)
+		if useful < int(count) && count > 10 {
 			t.Error("that is too few to test it")
 		}
 	}

@@ -122,7 +122,8 @@ func (s *site) expectFound(h *testbed.Host, key, words string) {
 	s.Helper()
 	want, _ := s.consume(h, "--filter-key ^"+key+"$")
 	got, notes := s.consume(h, "--key "+key)
-	if s.Equal("records of "+key, got, want); len(want) == 0 || !strings.Contains(notes, words) {
+	s.Equal("records of "+key, got, want)
+	if len(want) == 0 || !strings.Contains(notes, words) {
 		s.Fatalf("found %d records of %s with the note %q, want %q", len(want), key, notes, words)
 	}
 }

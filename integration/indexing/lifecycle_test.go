@@ -130,7 +130,8 @@ func TestALookupHasDamagedIndexesRebuilt(t *testing.T) {
 		for i, name := range s.indexes() {
 			data := s.read(name)
 			data[len(data)-1]++
-			if s.put(name, data); i == 0 {
+			s.put(name, data)
+			if i == 0 {
 				s.Must(s.store.Delete(s.Ctx(), name))
 			}
 		}

@@ -93,7 +93,8 @@ func TestReplayUsesTheIndex(t *testing.T) {
 		}
 		got, notes := replayed("a", "--key k7")
 		want, _ := replayed("b", "--filter-key ^k7$")
-		if s.Equal("replayed records", got, want); len(got) < 3 {
+		s.Equal("replayed records", got, want)
+		if len(got) < 3 {
 			s.Errorf("replayed only %q", got)
 		}
 		testbed.ExpectWords(t, notes, "of 1000 offsets; the index rules out the others")

@@ -175,7 +175,8 @@ func TestCheckReportsWhatTheCopyWouldLack(t *testing.T) {
 		w.source.fillForCheck("corrupt", "offline")
 		rewrite(w, func(_ *kmsg.FetchRequest, response *kmsg.FetchResponse) {
 			p := &response.Topics[0].Partitions[0]
-			if p.RecordBatches[len(p.RecordBatches)-1]++; response.Topics[0].Topic == "offline" {
+			p.RecordBatches[len(p.RecordBatches)-1]++
+			if response.Topics[0].Topic == "offline" {
 				p.ErrorCode = kerr.KafkaStorageError.Code
 			}
 		})

@@ -212,7 +212,8 @@ func TestPromoteNowSkipsTheIDsOfSchemasThatWereLost(t *testing.T) {
 			defer response.Body.Close()
 			text, err := io.ReadAll(response.Body)
 			var result struct{ ID int }
-			if w.Must(err, json.Unmarshal(text, &result)); result.ID == 0 {
+			w.Must(err, json.Unmarshal(text, &result))
+			if result.ID == 0 {
 				return string(text)
 			}
 			return strconv.Itoa(result.ID)

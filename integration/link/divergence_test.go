@@ -145,7 +145,8 @@ func TestTopicRecreatedWithoutIDsIsNeitherAppendedNorTruncated(t *testing.T) {
 				w.target.Stop()
 				w.source.DeleteTopic("t")
 				w.source.Create("t", 1)
-				if w.source.Write("t", 0, c.before); c.after != "" {
+				w.source.Write("t", 0, c.before)
+				if c.after != "" {
 					w.source.NewEpoch()
 					w.source.Write("t", 0, c.after)
 				}

@@ -22,7 +22,8 @@ func (c *cluster) registerType(kind string) int {
 	c.Helper()
 	var added struct{ ID int }
 	body := c.askRegistry(http.MethodPost, "/subjects/"+kind+"/versions", `{"schema":"\"`+kind+`\""}`)
-	if c.Must(json.Unmarshal([]byte(body), &added)); added.ID == 0 {
+	c.Must(json.Unmarshal([]byte(body), &added))
+	if added.ID == 0 {
 		c.Fatal(body)
 	}
 	return added.ID
@@ -123,7 +124,8 @@ func TestADiscardKeepsTheArchivedSchemasThatTheSourceHasLost(t *testing.T) {
 			w.awaitCopied("_schemas")
 			w.promote()
 			w.target.registerType("float")
-			if lose(); replaced {
+			lose()
+			if replaced {
 				w.source.registerType("string")
 				w.source.registerType("bytes")
 			}

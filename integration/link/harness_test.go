@@ -101,7 +101,8 @@ func (w *world) newCluster(name string, size int, bucket *objectstore.Memory, se
 }
 
 func (c *cluster) start() *cluster {
-	if testbed.OnAll(c.nodes, (*testbed.Host).Start); c.Failed() {
+	testbed.OnAll(c.nodes, (*testbed.Host).Start)
+	if c.Failed() {
 		c.FailNow()
 	}
 	return c

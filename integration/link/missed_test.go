@@ -27,7 +27,8 @@ func TestGapInAPartitionThatWasEmptyIsReported(t *testing.T) {
 				w.awaitStates("t=following")
 				w.whileAway(func() {
 					w.source.Write("t", 0, "a b c")
-					if w.Must(w.source.deleteBelow(2)); restart {
+					w.Must(w.source.deleteBelow(2))
+					if restart {
 						time.Sleep(time.Minute)
 						w.target.NewEpoch()
 					}

@@ -66,7 +66,8 @@ func (p *proxy) apply(address string, request, response []byte) ([]byte, error) 
 	if id := sent.NullableString(); id != nil {
 		e.clientID = *id
 	}
-	if e.response = e.request.ResponseKind(); e.request.IsFlexible() {
+	e.response = e.request.ResponseKind()
+	if e.request.IsFlexible() {
 		kmsg.SkipTags(&sent)
 	}
 	if e.request.Key() == kmsg.ApiVersions.Int16() {

@@ -287,7 +287,8 @@ func TestSourceThatStartsInsideABatchAtAHighOffset(t *testing.T) {
 // serveOnly makes the source's only partition appear to have one batch.
 func (w *world) serveOnly(batch record.Batch, start int64) {
 	rewrite(w, func(request *kmsg.ListOffsetsRequest, response *kmsg.ListOffsetsResponse) {
-		if response.Topics[0].Partitions[0].Offset = start; request.Topics[0].Partitions[0].Timestamp == -1 {
+		response.Topics[0].Partitions[0].Offset = start
+		if request.Topics[0].Partitions[0].Timestamp == -1 {
 			response.Topics[0].Partitions[0].Offset = batch.NextOffset()
 		}
 	})

@@ -59,7 +59,8 @@ func TestALargeBatchIsCopiedBesideBusyPartitionsWithoutAFetchSession(t *testing.
 			for partition := range int32(2) {
 				client.Produce(w.Context(), &kgo.Record{Topic: "t", Partition: partition, Value: value[:100]}, nil)
 			}
-			if time.Sleep(50 * time.Millisecond); i == 20 {
+			time.Sleep(50 * time.Millisecond)
+			if i == 20 {
 				client.Produce(w.Context(), &kgo.Record{Topic: "t", Partition: 3, Value: value}, nil)
 			}
 		}

@@ -69,7 +69,8 @@ func serveEmulator(t *testing.T, name string) emulator {
 	if name == "gs" { // with versioning, which Azurite lacks
 		response, err := (&http.Client{Transport: &http.Transport{DisableKeepAlives: true}}).Post("http://"+e.address+"/storage/v1/b",
 			"application/json", strings.NewReader(`{"name":"history","versioning":{"enabled":true}}`))
-		if orFail(t, err); response.Body.Close() != nil || response.StatusCode != http.StatusOK {
+		orFail(t, err)
+		if response.Body.Close() != nil || response.StatusCode != http.StatusOK {
 			t.Fatal(response.Status)
 		}
 	}

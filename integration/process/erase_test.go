@@ -76,7 +76,8 @@ func TestErasureLeavesNoMarkerInAnyFile(t *testing.T) {
 		p.awaitTable()
 	}
 	for _, node := range slices.Concat(p.killed, cluster.Nodes, []*Node{p.replica}) {
-		if node.Kill(); strings.Contains(node.Log(), "MARKER") {
+		node.Kill()
+		if strings.Contains(node.Log(), "MARKER") {
 			t.Errorf("the node in %s has logged a key", node.Dir)
 		}
 	}

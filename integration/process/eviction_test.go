@@ -63,7 +63,8 @@ func TestLongSmallDisksTakeFiveTimesTheirSize(t *testing.T) {
 	for read := 0; read < records; {
 		ctx, cancel := context.WithTimeout(t.Context(), patience)
 		fetches := consumer.PollFetches(ctx)
-		if cancel(); fetches.Err() != nil {
+		cancel()
+		if fetches.Err() != nil {
 			t.Fatalf("after %d of %d records: %v", read, records, fetches.Err())
 		}
 		for record := range fetches.RecordsAll() {

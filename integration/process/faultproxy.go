@@ -208,7 +208,8 @@ func Some(first, last int, match func(*http.Request) bool, fault Fault) func(*ht
 		if !match(r) {
 			return Fault{}
 		}
-		if seen++; seen < first || seen > last {
+		seen++
+		if seen < first || seen > last {
 			return Fault{}
 		}
 		return fault

@@ -158,7 +158,8 @@ func (m *loadMember) run(ctx, rebalancing context.Context) {
 			}
 		case m.generation > 0:
 			const undisturbed = 15
-			if quiet++; quiet == undisturbed {
+			quiet++
+			if quiet == undisturbed {
 				settle.Do(func() { close(m.settled) })
 			}
 		}

@@ -177,7 +177,8 @@ func expectAll(t *testing.T, node *Node, l *loader) {
 				t.Fatalf("%s: after %d records comes offset %d with %.80q, want %.80q acknowledged at %d",
 					l.topic, next, record.Offset, record.Value, want.Value, want.Offset)
 			}
-			if next++; next == len(l.sent) {
+			next++
+			if next == len(l.sent) {
 				break
 			}
 		}

@@ -157,7 +157,8 @@ func readPaid(t *testing.T, node *Node, partition int32, endOffset int64) map[st
 			t.Fatalf("partition %d at offset %d of %d: %v", partition, next, endOffset, err)
 		}
 		for _, record := range fetches.Records() {
-			if next = record.Offset + 1; record.Attrs.IsControl() {
+			next = record.Offset + 1
+			if record.Attrs.IsControl() {
 				continue
 			}
 			number, err := strconv.Atoi(string(record.Value))

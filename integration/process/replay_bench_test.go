@@ -72,7 +72,8 @@ func BenchmarkOrderedReplay(b *testing.B) {
 			case <-time.After(100 * time.Millisecond):
 				scratch = max(scratch, scratchBytesOf(command.Process.Pid))
 			case err := <-ended:
-				if seconds = time.Since(began).Seconds(); err != nil {
+				seconds = time.Since(began).Seconds()
+				if err != nil {
 					b.Fatal(err)
 				}
 				usage, _ := command.ProcessState.SysUsage().(*syscall.Rusage)

@@ -116,7 +116,8 @@ func (s *S3) launch(cmd *exec.Cmd, health string) {
 	cmd.Stdout, cmd.Stderr = &output, &output
 	s.running = start(s.t, cmd)
 	s.t.Cleanup(func() {
-		if s.running.kill(); s.t.Failed() {
+		s.running.kill()
+		if s.t.Failed() {
 			s.t.Logf("output of the S3 server:\n%s", output.String())
 		}
 	})

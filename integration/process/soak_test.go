@@ -145,7 +145,8 @@ func (s *soak) until(what string, attempt func(context.Context) error) error {
 	for report := time.Now().Add(time.Minute); ; {
 		one, cancel := context.WithTimeout(ctx, time.Minute)
 		err := attempt(one)
-		if cancel(); err == nil {
+		cancel()
+		if err == nil {
 			return nil
 		}
 		if time.Now().After(report) {

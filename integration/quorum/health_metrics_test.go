@@ -32,7 +32,8 @@ func expectHealthMetrics(c *testbed.Cluster, id int, complete string) (problems 
 			problems = append(problems, f.Check)
 		}
 	}
-	if slices.Sort(want); !slices.Equal(got, want) {
+	slices.Sort(want)
+	if !slices.Equal(got, want) {
 		c.Errorf("node %d exports %q, want %q", id, got, want)
 	}
 	return problems

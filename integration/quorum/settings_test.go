@@ -89,7 +89,8 @@ func TestSettingsDoNotDependOnHandlingNode(t *testing.T) {
 		defer o.Client.Close()
 		request := kmsg.NewPtrMetadataRequest()
 		request.AllowAutoTopicCreation, request.Topics = true, []kmsg.MetadataRequestTopic{{Topic: new("automatic")}}
-		if testbed.Try(testbed.Ask[*kmsg.MetadataResponse](o, request)).OrFail(t); c.HasTopic(1, "automatic") {
+		testbed.Try(testbed.Ask[*kmsg.MetadataResponse](o, request)).OrFail(t)
+		if c.HasTopic(1, "automatic") {
 			t.Error("broker 1 has created a topic automatically")
 		}
 		find := kmsg.NewPtrFindCoordinatorRequest()

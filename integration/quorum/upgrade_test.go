@@ -128,7 +128,8 @@ func TestUpgradeSurvivesAPowerCutAtEachWrite(t *testing.T) {
 		}
 		c.Begin(1)
 	})
-	if t.Logf("%d power cuts", len(cuts)); len(cuts) < 4*testbed.NumberOfLossKinds {
+	t.Logf("%d power cuts", len(cuts))
+	if len(cuts) < 4*testbed.NumberOfLossKinds {
 		t.Fatal("the two commands of the upgrade alone need four writes and syncs")
 	}
 	for i, disks := range cuts {

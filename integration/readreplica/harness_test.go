@@ -166,7 +166,8 @@ func (h *host) partition() *image.Partition {
 
 // settle lets records reach the bucket, a checkpoint and the replicas.
 func settle() {
-	if time.Sleep(7 * time.Second); *defaultTimers {
+	time.Sleep(7 * time.Second)
+	if *defaultTimers {
 		time.Sleep(2 * time.Minute)
 	}
 }

@@ -138,12 +138,14 @@ func TestMissedAttachmentAndSettingOfAnAttachedTopicAreKept(t *testing.T) {
 			run(t, func(w *world) {
 				w.orders("a")
 				voter, survivor := w.voterAndBroker()
-				if settle(); !known {
+				settle()
+				if !known {
 					survivor.Stop()
 				}
 				_, err := voter.attachments().Attach(w.Ctx(), attach.Request{URL: sourceURL})
 				w.Must(err)
-				if settle(); known {
+				settle()
+				if known {
 					survivor.Stop()
 				}
 				w.Must(voter.Alter("orders", "firn.export.interval.ms", "90000"))

@@ -90,7 +90,8 @@ func (k worker) drain() string {
 	var all []string
 	for {
 		taken := k.take(100, window.Accept)
-		if all = append(all, taken...); len(taken) == 0 {
+		all = append(all, taken...)
+		if len(taken) == 0 {
 			return strings.Join(all, " ")
 		}
 	}

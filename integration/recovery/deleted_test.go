@@ -46,7 +46,8 @@ func TestMissedRecreationKeepsLocalRecordsHidden(t *testing.T) {
 				testbed.Must(t, c.DeleteBelow(40))
 				c.Sleep(5 * time.Second)
 				c.Stop(4)
-				if recreateT(c); recovery {
+				recreateT(c)
+				if recovery {
 					c.LoseTheVoter()
 				} else {
 					c.Begin(4)

@@ -96,7 +96,8 @@ func standInThreeTopics(c *testbed.Cluster) {
 	c.CreateOn([]int{1}, "local", map[string]string{"remote.storage.enable": "false"})
 	for _, topic := range []string{"kept", "uploaded", "local"} {
 		c.ProduceBatches(topic, 0, 0, 40)
-		if c.Sleep(10 * time.Second); topic != "local" {
+		c.Sleep(10 * time.Second)
+		if topic != "local" {
 			c.Configure(1, topic, "remote.log.copy.disable=true", "local.retention.ms=-2")
 		}
 		c.ProduceBatches(topic, 0, 40, 60)

@@ -142,7 +142,8 @@ func TestAPermanentlyDeletedSchemaStaysDeletedAfterCompaction(t *testing.T) {
 		for ctx.Err() == nil {
 			reader.PollFetches(ctx).EachRecord(func(r *kgo.Record) { left = append(left, r.Offset) })
 		}
-		if reader.Close(); !slices.Equal(left, []int64{0, 2, 3}) {
+		reader.Close()
+		if !slices.Equal(left, []int64{0, 2, 3}) {
 			c.Fatalf("compaction has left the offsets %v", left)
 		}
 		c.Heal()

@@ -85,7 +85,8 @@ func TestFullBucketIsFreedWhileAnUploadIsPending(t *testing.T) {
 				s.fill()
 				s.upload("expired", "z")
 				testbed.Try(s.Admin().DeleteRecords(s.Ctx(), testbed.At("expired", 0, 2))).OrFail(s.T)
-				if time.Sleep(10 * time.Second); name == "dropped" {
+				time.Sleep(10 * time.Second)
+				if name == "dropped" {
 					s.Post(view.PathUndoDrop+"/expired", "")
 				}
 				time.Sleep(5 * time.Minute)

@@ -24,7 +24,8 @@ func TestLocalCorruptionOfALeaderThatIsElectedAgainStopsNoUploads(t *testing.T) 
 		c.Eventually("the leader", func() any { return c.LeaderOf("t", 0) }, 2)
 		c.Must(c.Elect(kadm.ElectPreferredReplica, "t"))
 		testbed.ExpectEqual(c.T, "the remote end offset", c.TierOfT().End, 0)
-		if c.Sleep(4 * time.Minute); c.TierOfT().End < 54 {
+		c.Sleep(4 * time.Minute)
+		if c.TierOfT().End < 54 {
 			c.Errorf("broker 2 is intact, but broker %d leads, the bucket ends at offset %d, and health finds%s",
 				c.LeaderOf("t", 0), c.TierOfT().End, c.Findings(4))
 		}

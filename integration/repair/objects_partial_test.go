@@ -242,7 +242,8 @@ func TestObjectIsRepairedWholeIfTheReplicasHaveItsCorruptPart(t *testing.T) {
 	withSealedObjects(t, nil, func(c objectCluster) {
 		sent, client := testbed.Numbered("t", 0, 0, 12, segment.DefaultChunkBytes/4), c.Client()
 		for i, r := range sent {
-			if _, _ = rand.NewChaCha8([32]byte{byte(i)}).Read(r.Value); i == 2 {
+			_, _ = rand.NewChaCha8([32]byte{byte(i)}).Read(r.Value)
+			if i == 2 {
 				c.evict()
 				c.Configure(4, "t", "local.retention.ms=-2")
 			}

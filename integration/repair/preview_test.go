@@ -60,7 +60,8 @@ func TestAFindingSaysWhetherItIsResolved(t *testing.T) {
 	for name, resolved := range map[string]bool{"a replica has the records": true, "no replica has them": false} {
 		t.Run(name, func(t *testing.T) {
 			withSealedObjects(t, nil, func(c objectCluster) {
-				if c.upload(3); !resolved {
+				c.upload(3)
+				if !resolved {
 					c.evict()
 				}
 				c.damage(c.Segments()[2], "missing")

@@ -284,7 +284,8 @@ func TestReassignmentMovesCoordinators(t *testing.T) {
 			if offsets, err := c.Admin().FetchOffsets(c.Ctx(), "a"); err != nil || (len(offsets) > 0) != (round < 2) {
 				t.Errorf("in round %d the group that is deleted in round 1 has %v, %v", round, offsets, err)
 			}
-			if groups["b"]++; round == 1 {
+			groups["b"]++
+			if round == 1 {
 				testbed.Try(c.Admin().DeleteGroup(c.Ctx(), "a")).OrFail(t)
 				delete(groups, "a")
 			}

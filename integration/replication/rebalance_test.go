@@ -108,7 +108,8 @@ func TestRebalanceGivesANewBrokerItsShareAlthoughTheControllerDies(t *testing.T)
 	rebalancing(t, []string{fmt.Sprint("firn.rebalance.max.bytes.per.second=", rate)}, []int{1, 2, 3}, func(c *testbed.Cluster, sent [][]*kgo.Record) {
 		c.Begin(4)
 		before := spreadOf(c, "t")
-		if c.Sleep(30 * time.Second); spreadOf(c, "t") != before || c.Total("rebalance_moves_total") > 0 {
+		c.Sleep(30 * time.Second)
+		if spreadOf(c, "t") != before || c.Total("rebalance_moves_total") > 0 {
 			t.Fatal("partitions have moved although it is off")
 		}
 		c.SetForAll("firn.rebalance", "true")
@@ -134,7 +135,8 @@ func TestRebalanceGivesANewBrokerItsShareAlthoughTheControllerDies(t *testing.T)
 		c.Sleep(time.Second)
 		expectBalanced(c, evenOnFour, sent)
 		moved := c.Total("rebalance_moves_total")
-		if c.Sleep(30 * time.Second); c.Total("rebalance_moves_total") != moved {
+		c.Sleep(30 * time.Second)
+		if c.Total("rebalance_moves_total") != moved {
 			t.Error("an even cluster does not rest")
 		}
 	})
@@ -148,7 +150,8 @@ func TestRebalanceReplacesABrokerThatStaysAwayAndFillsItAgain(t *testing.T) {
 		awaitRebalance(c, "broker_away")
 		c.Sleep(20 * time.Second)
 		c.Begin(4)
-		if awaitRebalance(c, "idle"); c.Total("rebalance_moves_total") != moved {
+		awaitRebalance(c, "idle")
+		if c.Total("rebalance_moves_total") != moved {
 			t.Fatal("a broker that came back in time was replaced")
 		}
 		c.Crash(machine.LoseNothing, 4)
@@ -188,10 +191,12 @@ func TestRebalanceRemovesThrottleOfKilledCommand(t *testing.T) {
 		c.SetForAll("leader.replication.throttled.rate", "5000")
 		c.SetForAll("firn.reassign.note", `{"owner":"command","rate":5000,"topics":{"t":{"partitions":[0],`+
 			`"listed":{"leader.replication.throttled.replicas":["0:1"]}}}}`)
-		if c.Sleep(50 * time.Second); len(throttlesOf(c, "t")) != 3 {
+		c.Sleep(50 * time.Second)
+		if len(throttlesOf(c, "t")) != 3 {
 			t.Fatalf("only %v are set while the command may live", throttlesOf(c, "t"))
 		}
-		if c.Sleep(20 * time.Second); len(throttlesOf(c, "t")) != 0 {
+		c.Sleep(20 * time.Second)
+		if len(throttlesOf(c, "t")) != 0 {
 			t.Fatalf("%v are still set", throttlesOf(c, "t"))
 		}
 	})

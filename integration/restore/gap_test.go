@@ -191,7 +191,8 @@ func TestOffsetGapIsCompactedMergedVerifiedAndReadInBulk(t *testing.T) {
 					for key := range 20 {
 						sent = append(sent, write(1+key)...)
 					}
-					if s.Sleep(2 * time.Hour); policy == "compact" {
+					s.Sleep(2 * time.Hour)
+					if policy == "compact" {
 						sent = slices.Delete(sent, 1, 2)
 					}
 					testbed.ExpectSame(t, s.ReadFrom("t", 0), sent)

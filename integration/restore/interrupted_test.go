@@ -157,7 +157,8 @@ func TestRestoreResumesAfterKillAtAnyStep(t *testing.T) {
 	testbed.InScenario(t, 96, testbed.SmallInternalTopics, func(s *testbed.Scenario) {
 		lost := loseCluster(s)
 		all := interruptions(s, firn.RestoreOptions{}, densely())
-		if t.Logf("%d interruptions", len(all)); len(all) < 40 {
+		t.Logf("%d interruptions", len(all))
+		if len(all) < 40 {
 			t.Fatal("too few")
 		}
 		for _, at := range all {
@@ -182,7 +183,8 @@ func TestRestoreTopicResumesAfterKillAtAnyStep(t *testing.T) {
 		s.Stop()
 		options := firn.RestoreOptions{Cluster: lost.id, Topics: []string{"events", "local"}}
 		all := interruptions(s, options, densely())
-		if t.Logf("%d interruptions", len(all)); len(all) < 40 {
+		t.Logf("%d interruptions", len(all))
+		if len(all) < 40 {
 			t.Fatal("too few")
 		}
 		for _, at := range all {
@@ -192,7 +194,8 @@ func TestRestoreTopicResumesAfterKillAtAnyStep(t *testing.T) {
 			if s.Node, err = s.TryStart(); err == nil {
 				_, served := testbed.Try(s.Admin().ListTopics(s.Ctx())).OrFail(t)["events"]
 				testbed.ExpectSame(t, s.Read("mine", 0, 0), mine)
-				if s.Stop(); served {
+				s.Stop()
+				if served {
 					lost.expectRestored(at)
 				}
 			} else if !strings.Contains(err.Error(), "--cluster "+lost.id.Hex()+" --topic events --topic local") {

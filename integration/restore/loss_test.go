@@ -138,7 +138,8 @@ func TestRestoreKeepsStaticRetentionOfLostCluster(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			oldRecords(t, nil, func(s *testbed.Scenario, lost kafka.UUID, _ int64) {
 				options := firn.RestoreOptions{Cluster: lost}
-				if s.Settings = testbed.SmallInternalTopics; existing {
+				s.Settings = testbed.SmallInternalTopics
+				if existing {
 					startBeside(s, lost)
 					s.Stop()
 					options.Topics = []string{"events"}
@@ -163,7 +164,8 @@ func TestRestoreOffsetCeilingSurvivesDisabledTiering(t *testing.T) {
 						"firn.undo.ms=0")
 					s.Sleep(10 * time.Minute)
 				}
-				if withUnuploadedRecords(s); before {
+				withUnuploadedRecords(s)
+				if before {
 					disable()
 				}
 				s.LoseDisks()

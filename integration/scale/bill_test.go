@@ -29,7 +29,8 @@ func checkBill(c *Cluster, period time.Duration, checkpoints, uploads int64) {
 	}
 	checks := int64(len(c.Hosts))*int64(period/time.Minute) + checkpoints
 	got, guide := monthly(dear, cheap, period), monthly(2*checks+3*checkpoints+2*uploads, checks+2*checkpoints+uploads, period)
-	if c.Logf("$%.2f a month, and $%.2f by the guide: %v", got, guide, describe(usage)); math.Abs(guide/got-1) > 0.2 {
+	c.Logf("$%.2f a month, and $%.2f by the guide: %v", got, guide, describe(usage))
+	if math.Abs(guide/got-1) > 0.2 {
 		c.Error("the guide is more than 20% off")
 	}
 	c.Equal("listings of segments", usage[Request{objectstore.OpList, Data}].Requests, 0)

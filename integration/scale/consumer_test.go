@@ -95,13 +95,15 @@ func (c *consumer) fetch() (size int) {
 			}
 			c.offsets[p.Partition]++
 		}
-		if size += len(p.RecordBatches); len(p.RecordBatches) == 0 {
+		size += len(p.RecordBatches)
+		if len(p.RecordBatches) == 0 {
 			unserved = append(unserved, p.Partition)
 		} else {
 			served = append(served, p.Partition)
 		}
 	}
-	if c.partitions = slices.Concat(unserved, served); size > int(request.MaxBytes) {
+	c.partitions = slices.Concat(unserved, served)
+	if size > int(request.MaxBytes) {
 		c.Errorf("a response has %d bytes", size)
 	}
 	return size

@@ -104,7 +104,8 @@ func (s site) run(t *testing.T, then func(*Cluster)) (h hour) {
 		if s.expiring { // the runs of retention may fall on either side of the hour's ends
 			atMost(c.T, "segments that the hour has added", remoteSegments(c)-remote, int64(s.active/10))
 		}
-		if client.Close(); then != nil {
+		client.Close()
+		if then != nil {
 			then(c)
 		}
 	})
@@ -113,7 +114,8 @@ func (s site) run(t *testing.T, then func(*Cluster)) (h hour) {
 
 func atMost(t *testing.T, what string, got, limit int64) {
 	t.Helper()
-	if t.Logf("%s: %d, at most %d", what, got, limit); got > limit {
+	t.Logf("%s: %d, at most %d", what, got, limit)
+	if got > limit {
 		t.Errorf("%s: %d is above the limit of %d", what, got, limit)
 	}
 }

@@ -52,7 +52,8 @@ func newMadeUpIndex(c *Cluster, term string, batches, soughtAt int) madeUpIndex 
 	for i := range batches {
 		records.Reset(int64(i))
 		for j := range keysPerBatch {
-			if key = strconv.AppendInt(key[:0], int64(1e7+i*keysPerBatch+j), 10); i == soughtAt && j == 0 {
+			key = strconv.AppendInt(key[:0], int64(1e7+i*keysPerBatch+j), 10)
+			if i == soughtAt && j == 0 {
 				key = append(key[:0], soughtKey...)
 			}
 			_ = append(append(append(value[:0], `{"order":"`...), key...), `"}  `...)

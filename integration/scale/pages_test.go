@@ -214,7 +214,8 @@ func (c *Cluster) checkEstimates(partitions, days int) {
 	}
 	var objects, bytes int64
 	for i, month := range wide.Months {
-		if objects, bytes = objects+month.Objects, bytes+month.Bytes; !isClose(month.Objects, narrow.Months[i].Objects) {
+		objects, bytes = objects+month.Objects, bytes+month.Bytes
+		if !isClose(month.Objects, narrow.Months[i].Objects) {
 			c.Errorf("%+v does not match %+v", month, narrow.Months[i])
 		}
 	}

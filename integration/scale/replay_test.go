@@ -42,7 +42,8 @@ func TestReplayKeepsThePaceAndDownloadsOnce(t *testing.T) {
 			runReplay(t, w.partitions, Shape{ValueBytes: w.valueBytes, Packed: w.packed}, noDiskCache, func(r *replay) {
 				timeFor := func(mb float64) time.Duration { return time.Duration(mb / w.pace * float64(time.Second)) }
 				rate := r.group(w.consumers, w.pace, timeFor(400), timeFor(600))
-				if r.Logf("%.1f MB/s", rate); rate < 0.9*w.pace {
+				r.Logf("%.1f MB/s", rate)
+				if rate < 0.9*w.pace {
 					r.Error("the rate is below 90% of the pace")
 				}
 				r.checkDownloads(1.15)
@@ -131,7 +132,8 @@ func TestReplayContinuesBesideALivePartition(t *testing.T) {
 		c.live = []kmsg.FetchRequestTopic{{TopicID: live.ID, Partitions: []kmsg.FetchRequestTopicPartition{partition}}}
 		for range 20 {
 			began := time.Now()
-			if c.fetch(); time.Since(began) >= 20*time.Millisecond {
+			c.fetch()
+			if time.Since(began) >= 20*time.Millisecond {
 				r.Errorf("live records have waited for %v", time.Since(began))
 			}
 			time.Sleep(100 * time.Millisecond)

@@ -53,7 +53,8 @@ func NewSegment(ctx context.Context, shape Shape) (*Segment, error) {
 	builder := record.NewBuilder(record.PlainProducer())
 	builder.Append(shape.FirstTimestamp, nil, value)
 	batch := slices.Clone(builder.Build())
-	if builder.Reset(0); shape.Order {
+	builder.Reset(0)
+	if shape.Order {
 		copy(value[len(shape.Key):], `{"order":"`+shape.Key+`"}`)
 	}
 	builder.Append(shape.FirstTimestamp, []byte(shape.Key), value[len(shape.Key):])

@@ -148,7 +148,8 @@ func TestQuotaLetsRemoteConsumerAdvanceWithoutRereading(t *testing.T) {
 			t.Errorf("%d bytes of seven objects are read", bytes)
 		}
 		cold := s.Client(kgo.ClientID("app"), kgo.ConsumeTopics("other"))
-		if s.Sleep(8 * time.Second); read.Load() > 0 {
+		s.Sleep(8 * time.Second)
+		if read.Load() > 0 {
 			t.Errorf("%d bytes are read for a client that is over its quota", read.Load())
 		}
 		s.TakesSeconds(0.5, 3, func() { testbed.Must(t, cold.PollFetches(s.Ctx()).Err()) })

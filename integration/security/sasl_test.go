@@ -161,11 +161,13 @@ func TestSASLInitialUsersAreCreatedOnlyIfNoneExist(t *testing.T) {
 		}
 		deleteScramUser(s.Clients, admin, "stored")
 		setScramUser(s.Clients, admin, kadm.UpsertSCRAM{User: "admin", Password: "second"})
-		if s.Restart(); logsIn(s.Clients, testbed.ByScram("stored", "pw")) || logsIn(s.Clients, testbed.ByScram("admin", "first")) {
+		s.Restart()
+		if logsIn(s.Clients, testbed.ByScram("stored", "pw")) || logsIn(s.Clients, testbed.ByScram("admin", "first")) {
 			s.Error("a start has brought a first user back")
 		}
 		s.Must(s.Disks.Files.Remove("users"))
-		if s.Restart(); !logsIn(s.Clients, testbed.ByScram("admin", "second")) {
+		s.Restart()
+		if !logsIn(s.Clients, testbed.ByScram("admin", "second")) {
 			s.Error("the new password is lost")
 		}
 	})
@@ -212,7 +214,8 @@ func TestSASLUserIsDeletedUnderLoad(t *testing.T) {
 		work()
 		deleteScramUser(c.Clients, admin, "alice")
 		c.Sleep(time.Second) // for all nodes to hear of it
-		if work(); written.Load() != 9 || read.Load() != 18 {
+		work()
+		if written.Load() != 9 || read.Load() != 18 {
 			c.Errorf("alice has written %d and read %d records, want the 9 and 18 from before", written.Load(), read.Load())
 		}
 		goes.Close()

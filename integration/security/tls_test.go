@@ -120,7 +120,8 @@ func TestTLSRenewsCertificatesAndRemovesCAUnderLoad(t *testing.T) {
 		underLoad := func() {
 			for range 11 {
 				began := time.Now()
-				if stays.During("t", func() { g.Sleep(time.Second) }); time.Since(began) > 4*time.Second {
+				stays.During("t", func() { g.Sleep(time.Second) })
+				if time.Since(began) > 4*time.Second {
 					t.Errorf("records have waited for %v", time.Since(began))
 				}
 			}
@@ -173,7 +174,8 @@ func TestTLSConfigProvidersResolveOnlyAtStartupAndStayHidden(t *testing.T) {
 		hidden := 0
 		for _, c := range testbed.Try(admin.DescribeBrokerConfigs(s.Ctx(), 1)).OrFail(t)[0].Configs {
 			if c.Key == "metric.reporters" || c.Key == "ssl.key.password" {
-				if hidden++; c.Value != nil || !c.Sensitive || c.Synonyms[0].Value != nil {
+				hidden++
+				if c.Value != nil || !c.Sensitive || c.Synonyms[0].Value != nil {
 					t.Errorf("%s is shown", c.Key)
 				}
 			}

@@ -68,7 +68,8 @@ func (a *actor) every(interval time.Duration, check func(a *actor)) {
 	child := a.child()
 	a.behind.Go(func() {
 		for <-a.begun[storm]; !a.since(dismantling); time.Sleep(interval) {
-			if check(child); a.quiet() {
+			check(child)
+			if a.quiet() {
 				time.Sleep(quietCheckInterval)
 			}
 		}

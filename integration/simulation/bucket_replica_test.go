@@ -82,7 +82,8 @@ func (h *bucketHistory) look(a *actor) bucketChanges {
 	}
 	ctx, bucket, etags := context.Background(), a.bucket.Clone(), map[string]string{}
 	a.must("list the bucket", bucket.List(ctx, "", "", func(object objectstore.ObjectInfo) error {
-		if etags[object.Key] = object.ETag; h.etags[object.Key] == object.ETag {
+		etags[object.Key] = object.ETag
+		if h.etags[object.Key] == object.ETag {
 			return nil
 		}
 		data := make([]byte, object.Size)
@@ -181,7 +182,8 @@ func (changes bucketChanges) everWritten() objectSet {
 func (changes bucketChanges) lastStateIn(copied objectSet) (state objectSet, at time.Time) {
 	lacking, count := map[string]bool{}, 0
 	for i, c := range changes {
-		if delete(lacking, c.key); c.data != nil && !bytes.Equal(copied[c.key], c.data) {
+		delete(lacking, c.key)
+		if c.data != nil && !bytes.Equal(copied[c.key], c.data) {
 			lacking[c.key] = true
 		}
 		if len(lacking) == 0 && (i+1 == len(changes) || changes[i+1].at.After(c.at)) {
@@ -204,7 +206,8 @@ func (changes bucketChanges) writtenAt(key string) time.Time {
 type objectSet map[string][]byte
 
 func (s objectSet) apply(c bucketChange) {
-	if delete(s, c.key); c.data != nil {
+	delete(s, c.key)
+	if c.data != nil {
 		s[c.key] = c.data
 	}
 }

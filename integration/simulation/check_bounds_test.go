@@ -81,7 +81,8 @@ func (c *retryCounter) noteFailure(key segment.Key) {
 		c.retries++
 		c.a.reach(uploadRetried, 1)
 	}
-	if c.lastID[key] = id; c.retries > 2*inARow {
+	c.lastID[key] = id
+	if c.retries > 2*inARow {
 		c.a.failf("%v has repeated %d uploads under new ids since the bucket last worked", c.process.owner, c.retries)
 	}
 }

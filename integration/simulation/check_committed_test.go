@@ -98,7 +98,8 @@ func (c *committedRange) learn(a *actor, p sampled) {
 			c.endEpoch = max(c.endEpoch, r.LeaderEpoch)
 		}
 	}
-	if c.current = current; led {
+	c.current = current
+	if led {
 		c.sampled = time.Now()
 	}
 }

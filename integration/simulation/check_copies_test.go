@@ -119,7 +119,8 @@ func (t *trial) keepNothing() {
 		time.Sleep(t.session)
 		t.readAround()
 		read, err := client.scan(t.actor, t.p, false)
-		if t.p.judge(t.actor, read); t.excuse("read-without-copy", err == nil) {
+		t.p.judge(t.actor, read)
+		if t.excuse("read-without-copy", err == nil) {
 			t.p.compare(t.actor, read)
 			return nil
 		}

@@ -32,7 +32,8 @@ func (s *stall) follow(highWatermark int64, stalled bool, now time.Time) bool {
 		if s.ended != nil {
 			s.ended.Store(true)
 		}
-		if *s = (stall{highWatermark: highWatermark}); stalled {
+		*s = (stall{highWatermark: highWatermark})
+		if stalled {
 			s.since = now
 		}
 		return false

@@ -75,7 +75,8 @@ func (c *laggingCopy) judgeContents(a *actor, img *image.Image) {
 			if l := c.logOf(a, t, p); l != nil {
 				now, _ := img.TopicInfo(t.Name)
 				c.judgeReport(a, l, point, settings.IsTiered(now.Configs) && !t.TieredAgain)
-				if c.judgeLog(a, l); l.emptyTail && point != nil {
+				c.judgeLog(a, l)
+				if l.emptyTail && point != nil {
 					point.named[l.name] = true // its checks read up to the high watermark
 				}
 			}
@@ -136,7 +137,8 @@ func (c *laggingCopy) judgeReport(a *actor, l *copiedLog, point *restorePoint, t
 		a.failf("a restore has accepted damage in %v without consent: %q", l.partition, l.Damaged)
 	}
 	for _, key := range l.missing {
-		if a.reach(copyDamaged, 1); c.objects[key.String()] != nil {
+		a.reach(copyDamaged, 1)
+		if c.objects[key.String()] != nil {
 			a.failf("the copy has %s, but the restore reports %q", key, l.Damaged)
 		}
 		from, to := max(key.BaseOffset, l.Start), min(key.EndOffset, l.End)
@@ -201,7 +203,8 @@ func (c *laggingCopy) judgeLog(a *actor, l *copiedLog) {
 		for _, r := range read.records {
 			stored[r.Offset] = r
 		}
-		if c.expectErased(a, l, read); !a.excuse("copy-without-ledger", !judged) {
+		c.expectErased(a, l, read)
+		if !a.excuse("copy-without-ledger", !judged) {
 			l.judge(a, c.withoutAddedMarkers(l, read))
 		}
 	}

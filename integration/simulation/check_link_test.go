@@ -225,7 +225,8 @@ func (m *migration) adopt(a *actor, original *partition, log *logCopy) *partitio
 		if batch.IsControl() || batch.BaseOffset() < cut && !open {
 			continue
 		}
-		if a.reach(linkMissedRecords, 1); !a.excuse("link-forced", m.forced) {
+		a.reach(linkMissedRecords, 1)
+		if !a.excuse("link-forced", m.forced) {
 			a.failf("%v was promoted at offset %d, without %v or its marker", original, cut, batch)
 		}
 	}
@@ -259,7 +260,8 @@ func (m *migration) inherit(p, original *partition, cut int64) {
 		m.truncation.settled = m.sealedAt.Add(-1)
 	}
 	for _, f := range p.facts {
-		if f.at = m.sealedAt; f.transaction != nil { // what the cluster lost earlier had to be copied again
+		f.at = m.sealedAt
+		if f.transaction != nil { // what the cluster lost earlier had to be copied again
 			f.transaction.partitions = append(f.transaction.partitions, p)
 			f.transaction.finished = time.Time{} // the copy got its marker later
 		}

@@ -112,7 +112,8 @@ func (c *replicaCluster) compareRecords(a *actor, client *rawClient, p *partitio
 	stored, err := remote.records()
 	a.must(fmt.Sprint("decode the remote part of ", p), err)
 	read, err := client.scan(a, p, false)
-	if judgeReplayed(a, p, read); err != nil {
+	judgeReplayed(a, p, read)
+	if err != nil {
 		return err
 	}
 	var got, want []int64

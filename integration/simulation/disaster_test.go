@@ -92,7 +92,8 @@ func (m *model) imagesFrom(index uint64) (images []*image.Image, since time.Time
 func imagesFrom(all []appliedImage, index uint64) (images []*image.Image, since time.Time) {
 	since = time.Now()
 	for _, applied := range slices.Backward(all) {
-		if images = append(images, applied.Image); applied.Index <= index {
+		images = append(images, applied.Image)
+		if applied.Index <= index {
 			break
 		}
 		since = applied.at

@@ -218,7 +218,8 @@ func (e *episode) endSomehow(n *node) {
 func (e *episode) healInTurn(heals []func()) {
 	staggered := e.random.IntN(2) == 0
 	for _, i := range e.random.Perm(len(heals)) {
-		if heals[i](); staggered {
+		heals[i]()
+		if staggered {
 			time.Sleep(upTo(e.random, 3*e.session))
 		}
 	}

@@ -21,7 +21,8 @@ func fullDisk(e *episode) {
 	e.tracef("%v has %d bytes free; writes of its databases fail: %v", n, free, databases)
 	n.files().SetFreeBytes(free)
 	n.impair(func(i *impairment) {
-		if i.full = true; databases {
+		i.full = true
+		if databases {
 			i.metadataFails = noSpace
 		}
 	})

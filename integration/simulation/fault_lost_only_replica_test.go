@@ -92,7 +92,8 @@ func (h *history) followComeback() {
 		h.comeback = nil
 		return
 	}
-	if h.comeback, c.elected, c.seen = nil, true, max(h.highestEnd, h.end()); h.spec.Tier != nil {
+	h.comeback, c.elected, c.seen = nil, true, max(h.highestEnd, h.end())
+	if h.spec.Tier != nil {
 		c.tier = *h.spec.Tier
 	}
 	for _, l := range h.losses {

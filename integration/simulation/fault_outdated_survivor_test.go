@@ -86,7 +86,8 @@ func (e *episode) cutToSurvivor(
 		}
 		h.cutAt(cut{end: end, skipsOffsets: h.getsNewOffsets(saved)})
 		// As after an unclean election, the survivor's uncommitted records may take the place of committed ones.
-		if h.mayHaveGap = true; r.End > end {
+		h.mayHaveGap = true
+		if r.End > end {
 			h.addLoss(&loss{from: end, to: r.End, measured: true, settled: time.Now()})
 		}
 	}

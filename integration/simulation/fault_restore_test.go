@@ -52,18 +52,21 @@ func restoreFault(e *episode) {
 	if e.excuse("repeated-restore", planned.Backup != nil && report.From != planned.From) {
 		// A killed attempt wrote its checkpoint and lost its disks. The last attempt has restored that cluster, which has
 		// no backup of its own, but must have all that the dry run promised.
-		if point.takeVerdict(e.actor, planned); point != nil {
+		point.takeVerdict(e.actor, planned)
+		if point != nil {
 			point.rewound = report.GroupsRewound
 		}
 	} else {
 		point.takeVerdict(e.actor, report)
 	}
 	e.setBack(setback{since, saved, e.cutLogs(saved, report, point), images})
-	if e.reach(clusterRestored, 1); e.faults.restores.Add(1) > 1 {
+	e.reach(clusterRestored, 1)
+	if e.faults.restores.Add(1) > 1 {
 		e.reach(restoredAgain, 1)
 	}
 	e.expectMetadataOf(images, e.startAlone(first))
-	if e.regrow(first); e.random.IntN(4) == 0 && !e.defaultTimers {
+	e.regrow(first)
+	if e.random.IntN(4) == 0 && !e.defaultTimers {
 		e.expectStopped(e.startCopy("lost", old, e.bucket), "bucket_taken_over")
 		e.reach(oldClusterStopped, 1)
 	}
@@ -114,7 +117,8 @@ func (e *episode) restoreOn(n *node, at time.Time) (report *firn.RestoreReport) 
 			e.must("restore the cluster on "+n.host(), err)
 			break
 		}
-		if report = nil; e.random.IntN(3) == 0 {
+		report = nil
+		if e.random.IntN(3) == 0 {
 			n.wipe()
 		}
 	}

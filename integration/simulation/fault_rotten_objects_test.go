@@ -30,7 +30,8 @@ func rottenObjects(e *episode) {
 		if entries := e.remoteSegments(p); len(entries) > 0 {
 			key := oneOf(e.random, slices.Sorted(maps.Keys(entries))...)
 			e.damageObject(key, drawObjectDefect(e.random, entries[key]))
-			if damaged[key] = p; e.faults.objects.of(key).kind == removed {
+			damaged[key] = p
+			if e.faults.objects.of(key).kind == removed {
 				e.faults.removedObjects.Store(key, true)
 			}
 		}

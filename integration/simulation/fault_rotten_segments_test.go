@@ -54,7 +54,8 @@ func rottenSegments(e *episode) {
 		}
 	})
 	for _, f := range files {
-		if e.noteRepair(f.on); f.suffix == logSuffix {
+		e.noteRepair(f.on)
+		if f.suffix == logSuffix {
 			e.reach(segmentRepaired, 1)
 		} else {
 			e.reach(indexRepaired, 1)

@@ -30,7 +30,8 @@ func seesaw(e *episode) {
 		if turn > 0 && e.random.IntN(4) > 0 {
 			e.rest(10 * e.session) // the next leader writes nothing in its epoch
 		}
-		if e.endWithoutLoss(up); turn+1 == turnsWithoutBucket {
+		e.endWithoutLoss(up)
+		if turn+1 == turnsWithoutBucket {
 			repair()
 		}
 		up, down = down, up

@@ -27,7 +27,8 @@ func slowStart(e *episode) {
 		e.crash(oneOf(e.random, machine.LoseNothing, machine.LoseSome), n)
 	}
 	n.impair(func(i *impairment) { i.logsHang, i.slowBy = false, 0 })
-	if end(); again {
+	end()
+	if again {
 		n.start()
 	}
 }

@@ -43,7 +43,8 @@ func timedLoss(e *episode) {
 	if !early { // then its session must expire, perhaps at a new controller
 		timeout += lateTimeout + e.session
 		_ = holdsWithin(lateTimeout+e.session, func() error { // the result is in err
-			if _, err = e.replacedSince(before, n); alone() {
+			_, err = e.replacedSince(before, n)
+			if alone() {
 				return err
 			}
 			return nil

@@ -53,7 +53,8 @@ func packBriefly(a *actor, topic string) {
 	path, through := view.PathPack+"/"+topic, oneOf(a.random, a.brokers()...)
 	var run view.Packing
 	err := a.call(through, http.MethodPost, fmt.Sprint(path, "?rate=", oneOf(a.random, 0, 0, 5000)), "", &run)
-	if a.tracef("POST %s: %v", path, err); err != nil {
+	a.tracef("POST %s: %v", path, err)
+	if err != nil {
 		return
 	}
 	time.Sleep(upTo(a.random, 3*time.Second))

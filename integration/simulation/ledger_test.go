@@ -191,7 +191,8 @@ func (h *history) observe(a *actor, record *kgo.Record, now *fact) *write {
 	if w.rejected != nil {
 		a.failf("offset %d of %v was %s as %v, which was rejected with %v", offset, h.name, now.how, c, w.rejected)
 	}
-	if now.write, now.offset, now.noted = w, offset, time.Now(); now.at.IsZero() && !c.control {
+	now.write, now.offset, now.noted = w, offset, time.Now()
+	if now.at.IsZero() && !c.control {
 		now.at = w.sent()
 	}
 	if first := w.highest; w.once && first >= 0 && first != offset &&
@@ -220,7 +221,8 @@ func (h *history) keep(a *actor, now *fact) {
 		}
 		return
 	default:
-		if h.judgeReuse(a, before, now); now.at.After(before.at) {
+		h.judgeReuse(a, before, now)
+		if now.at.After(before.at) {
 			h.facts[at], now = now, before
 		}
 		h.former[now.offset] = append(h.former[now.offset], now)
@@ -276,7 +278,8 @@ func (p *partition) judge(a *actor, c contents) {
 			p.model.suspect(a, "lost-producer-state", func() bool { return p.lost(anyOffset, w.sent()) },
 				"offset %d of %v has %v, which was sent before %v at a lower offset", record.Offset, p, w, before)
 		}
-		if last[w.producer] = w; c.committedOnly && w.transaction != nil {
+		last[w.producer] = w
+		if c.committedOnly && w.transaction != nil {
 			w.transaction.decide(a, true, fmt.Sprintf("offset %d of %v is visible", record.Offset, p))
 		}
 	}

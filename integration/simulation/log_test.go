@@ -25,7 +25,8 @@ func (l nodeLog) Enabled(_ context.Context, level slog.Level) bool {
 }
 
 func (l nodeLog) Handle(_ context.Context, record slog.Record) error {
-	if l.process.awaitResume(); l.process.crashed.Load() {
+	l.process.awaitResume()
+	if l.process.crashed.Load() {
 		return nil
 	}
 	if record.Level == metastore.LevelApplied {

@@ -44,7 +44,8 @@ func (c *logCopy) add(data []byte) error {
 		if err != nil {
 			return fmt.Errorf("%v is corrupt: %w", c, err)
 		}
-		if data = rest; batch.NextOffset() > c.start {
+		data = rest
+		if batch.NextOffset() > c.start {
 			c.batches = append(c.batches, batch)
 		}
 	}

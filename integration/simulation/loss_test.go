@@ -63,7 +63,8 @@ func TestOnlyRecordsCommittedBeforeTheISRShrankMayBeUnflushed(t *testing.T) {
 		flushesFirst  bool
 		want          int64
 	}{{5, true, 0}, {10, false, 10}, {12, true, 12}, {20, true, 12}} {
-		if u.sample(step.highWatermark, step.flushesFirst); u.end != step.want {
+		u.sample(step.highWatermark, step.flushesFirst)
+		if u.end != step.want {
 			t.Errorf("%+v: got %d", step, u.end)
 		}
 	}
@@ -157,7 +158,8 @@ func (h *history) lostEverywhere(last kafka.BrokerID) (from int64, lost bool) {
 			remounted = append(remounted, d.durable)
 		}
 	}
-	if slices.Sort(remounted); len(remounted) >= 2 && slices.ContainsFunc(holders, h.isRemounted) {
+	slices.Sort(remounted)
+	if len(remounted) >= 2 && slices.ContainsFunc(holders, h.isRemounted) {
 		return remounted[1], true // two replicas that seem to have been killed do not wait for a third
 	}
 	for _, id := range holders {

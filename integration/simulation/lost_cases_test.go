@@ -67,7 +67,8 @@ func TestACutExcusesOnlyTheRecordsAboveIt(t *testing.T) {
 			"a surviving record is missing":     {append(old[:5:5], added...), true},
 			"a new record is missing":           {append(old[:6:6], added[1]), true},
 		} {
-			if l.judge(l.a, contents{end: farCeiling + 2, records: c.records}); l.suspected() != c.suspected {
+			l.judge(l.a, contents{end: farCeiling + 2, records: c.records})
+			if l.suspected() != c.suspected {
 				t.Errorf("%s: the model suspects it: %t", name, !c.suspected)
 			}
 		}
@@ -79,10 +80,12 @@ func TestALostOffsetIsReusedOnlyIfTheCutAllowsIt(t *testing.T) {
 		withTestLog(t, func(l testLog) {
 			l.commit(0, 10, origin{})
 			l.cutAt(cut{end: 6, skipsOffsets: skips})
-			if l.commit(6, 7, origin{}); l.suspected() != skips || !l.reused(6) || l.reused(5) || l.reused(7) {
+			l.commit(6, 7, origin{})
+			if l.suspected() != skips || !l.reused(6) || l.reused(5) || l.reused(7) {
 				t.Errorf("a cut that skips offsets: %t; wrong verdict on offset 6", skips)
 			}
-			if l.commit(5, 6, origin{}); !l.suspected() {
+			l.commit(5, 6, origin{})
+			if !l.suspected() {
 				t.Error("a surviving record may be replaced")
 			}
 		})
@@ -107,13 +110,16 @@ func TestOnlyARestorePointFromBeforeALossBringsItsRecordsBack(t *testing.T) {
 			l.returnTo(c.point, 4)
 			l.cutAt(cut{end: 4, skipsOffsets: true, fromBucket: true})
 			time.Sleep(time.Second)
-			if l.judge(l.a, contents{end: 4, records: old, asked: time.Now()}); l.suspected() != c.suspected {
+			l.judge(l.a, contents{end: 4, records: old, asked: time.Now()})
+			if l.suspected() != c.suspected {
 				t.Errorf("%s: the model suspects the earlier records: %t", name, !c.suspected)
 			}
-			if l.commit(1, 2, origin{}); !l.suspected() {
+			l.commit(1, 2, origin{})
+			if !l.suspected() {
 				t.Errorf("%s: a record below the loss may be replaced", name)
 			}
-			if l.commit(4, 5, origin{}); !l.suspected() {
+			l.commit(4, 5, origin{})
+			if !l.suspected() {
 				t.Errorf("%s: an offset above the point may be reused", name)
 			}
 		})
@@ -166,7 +172,8 @@ func TestARestoreExcusesNoOutcomeOfATransaction(t *testing.T) {
 			l.commit(0, 2, origin{transaction: txn})
 			txn.decide(l.a, true, "its commit was acknowledged")
 			l.cutAt(cut{end: 1, fromBucket: fromBucket})
-			if l.judge(l.a, contents{end: 1, committedOnly: true}); l.suspected() != fromBucket {
+			l.judge(l.a, contents{end: 1, committedOnly: true})
+			if l.suspected() != fromBucket {
 				t.Errorf("from the bucket: %t; wrong verdict on a committed record that is invisible", fromBucket)
 			}
 		})
@@ -233,12 +240,14 @@ func TestOnlyAGapBelowACeilingIsAllowed(t *testing.T) {
 			}
 			return sameBatches([]logCopy{c}, l.a.mayResumeAt(placed{id: l.id}))
 		}
-		if l.announce(farCeiling); check(farCeiling) == nil {
+		l.announce(farCeiling)
+		if check(farCeiling) == nil {
 			t.Error("a gap is accepted without a loss")
 		}
 		l.commit(0, 100, origin{})
 		l.cutAt(cut{end: 100, skipsOffsets: true})
-		if l.announce(farCeiling); check(farCeiling) != nil || check(farCeiling+1) == nil || check(2) == nil {
+		l.announce(farCeiling)
+		if check(farCeiling) != nil || check(farCeiling+1) == nil || check(2) == nil {
 			t.Error("exactly the gap that ends at the ceiling must be accepted")
 		}
 		if kept := l.followedBy(20*l.largest, 0, farCeiling+1); kept > 100 {

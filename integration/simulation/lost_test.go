@@ -154,7 +154,8 @@ func (h *history) cutAt(c cut) {
 	now := time.Now()
 	h.addLoss(&loss{from: c.end, skipsOffsets: c.skipsOffsets, fromBucket: c.fromBucket, atPoint: c.atPoint})
 	for _, l := range h.losses {
-		if l.measured = true; l.settled.IsZero() && l.epoch != math.MaxInt32 { // the source of a link may lose more
+		l.measured = true
+		if l.settled.IsZero() && l.epoch != math.MaxInt32 { // the source of a link may lose more
 			l.settled = now
 		}
 	}

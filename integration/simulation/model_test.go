@@ -98,7 +98,8 @@ func followCluster(a *actor) {
 	a.equip = append(a.equip, func(n *node, _ *firn.Dependencies) {
 		_, p := n.current()
 		a.behind.Go(func() {
-			if <-p.started; p.err != nil {
+			<-p.started
+			if p.err != nil {
 				return
 			}
 			seen := &observedNode{process: p, node: p.node}
@@ -140,7 +141,8 @@ func (m *model) apply(n *node, seen *observedNode, img *image.Image) {
 		for number, spec := range topic.Partitions {
 			h := m.historyOf(topic.Name, kafka.TopicIDPartition{ID: topic.ID, Partition: int32(number)})
 			before := h.spec
-			if h.spec = spec; spec.Epoch != before.Epoch {
+			h.spec = spec
+			if spec.Epoch != before.Epoch {
 				h.epochSince = time.Now()
 			}
 			h.linked = topic.Linked()
@@ -160,7 +162,8 @@ func (m *model) apply(n *node, seen *observedNode, img *image.Image) {
 
 func (h *history) followISR() {
 	if h.created.IsZero() {
-		if h.created = time.Now(); h.spec.Epoch == 0 {
+		h.created = time.Now()
+		if h.spec.Epoch == 0 {
 			h.alwaysInSync = slices.Clone(h.spec.ISR)
 		}
 	}

@@ -208,7 +208,8 @@ func (o *observer) run(s *simulation) {
 		case <-o.wake:
 			wait = soonest
 		case <-time.After(wait):
-			if wait *= 4; !s.quiet() {
+			wait *= 4
+			if !s.quiet() {
 				wait = min(wait, s.session/8)
 			}
 			wait = min(wait, 2*s.session)

@@ -52,7 +52,8 @@ func readPinned(a *actor, topic string) {
 	snapshot, committed := snapshotOf(a, pin), a.random.IntN(2) == 0
 	first := readSnapshot(a, snapshot, committed)
 	time.Sleep(upTo(a.random, 20*time.Second))
-	if a.awaitActivity(); time.Since(asked) >= time.Duration(pin.LeaseMs)*time.Millisecond {
+	a.awaitActivity()
+	if time.Since(asked) >= time.Duration(pin.LeaseMs)*time.Millisecond {
 		return // the pin has expired
 	}
 	if a.excuse("pin-after-disaster", a.faults.setbacks.Load() != generation) {

@@ -93,7 +93,8 @@ func (r *reassigner) drain(a *actor, all []placement, drained kafka.BrokerID, ot
 		if from < 0 || to < 0 {
 			continue
 		}
-		if target[from] = others[to]; !a.operating() || !r.reassign(a, p, target) {
+		target[from] = others[to]
+		if !a.operating() || !r.reassign(a, p, target) {
 			return
 		}
 	}

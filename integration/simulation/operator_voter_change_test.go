@@ -24,7 +24,8 @@ func voterChange(e *episode) {
 		e.awaitReturn(guest)
 		e.addVoter(guest)
 		defer e.removeVoter(guest)
-		if e.pause(); e.random.IntN(2) == 0 {
+		e.pause()
+		if e.random.IntN(2) == 0 {
 			return
 		}
 	} else if len(e.voters()) < 2 {

@@ -113,7 +113,8 @@ func (p *process) supervise(ctx context.Context, a *actor) {
 	a.reach("a node exited after a disk error", 1)
 	a.crash(machine.LoseNothing, n)
 	before := n.changed()
-	if time.Sleep(3 * a.session); n.changed() == before {
+	time.Sleep(3 * a.session)
+	if n.changed() == before {
 		n.start()
 	}
 }
@@ -127,7 +128,8 @@ func (n *node) changed() int {
 func (n *node) noteDown() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.changes++; n.back == nil {
+	n.changes++
+	if n.back == nil {
 		n.back = n.s.afflict(nodeDown, n, nil)
 	}
 }
@@ -180,14 +182,16 @@ func (n *node) stop() error {
 
 // end stops the process. Only the first call waits for that.
 func (p *process) end() error {
-	if p.ending.Store(true); p.stopped.Swap(true) {
+	p.ending.Store(true)
+	if p.stopped.Swap(true) {
 		return nil
 	}
 	p.cancel()
 	// A Stop that times out leaves its goroutines to the end of the process. This one goes on after the kill.
 	stopped := make(chan error, 1)
 	p.owner.s.behind.Go(func() {
-		if <-p.started; p.err != nil { // a cancelled start may wait for a hung disk, too
+		<-p.started
+		if p.err != nil { // a cancelled start may wait for a hung disk, too
 			stopped <- nil
 			return
 		}

@@ -132,7 +132,8 @@ func (c *rawClient) fetch(a *actor, p *partition, from int64, committedOnly, any
 	a.must(fmt.Sprintf("decode %v from offset %d on broker %d", p, from, source), decoded.Err)
 	got.records, got.end, got.bytes = decoded.Records, next, sharesOf(raw.RecordBatches)
 	got.highWatermark = raw.HighWatermark
-	if got.logStart, got.limit = raw.LogStartOffset, raw.HighWatermark; committedOnly {
+	got.logStart, got.limit = raw.LogStartOffset, raw.HighWatermark
+	if committedOnly {
 		got.limit = raw.LastStableOffset
 	}
 	return got, nil

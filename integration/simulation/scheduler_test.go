@@ -119,7 +119,8 @@ func (e *episode) scheduleAftershocks() {
 // awaitTurn waits for a random time. Half of the episodes then wait for another fault to begin or end, so
 // that they hit a failover or a recovery in progress.
 func (e *episode) awaitTurn(length time.Duration) {
-	if time.Sleep(upTo(e.random, length)); e.random.IntN(2) == 0 {
+	time.Sleep(upTo(e.random, length))
+	if e.random.IntN(2) == 0 {
 		return
 	}
 	select {

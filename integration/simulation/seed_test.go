@@ -31,7 +31,8 @@ var (
 // `make integration`, it runs a small plan: a failure of a full one could not be replayed there.
 func TestSeed(t *testing.T) {
 	p := plan{seed: *seedFlag, with: names(*withFlag), without: names(*withoutFlag), overlay: *overlayFlag}
-	if p.minimal = *minimalFlag; !given("seed") {
+	p.minimal = *minimalFlag
+	if !given("seed") {
 		p.minimal, p.with = true, append(p.with, "tiered-storage", "kill")
 	}
 	if err := p.validate(); err != nil {
@@ -39,7 +40,8 @@ func TestSeed(t *testing.T) {
 	}
 	if p.overlay {
 		// The overlay keeps the number of processors at one.
-		if runtime.GOMAXPROCS(2); runtime.GOMAXPROCS(0) != 1 {
+		runtime.GOMAXPROCS(2)
+		if runtime.GOMAXPROCS(0) != 1 {
 			t.Fatal("-overlay needs a binary that is built with the runtime overlay, and FIRN_SCHEDULE: use make simulate")
 		}
 	} else {

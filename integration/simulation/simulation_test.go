@@ -147,7 +147,8 @@ func (s *simulation) enter(a *actor, p phase) {
 func (s *simulation) runHooks(p phase) {
 	var running sync.WaitGroup
 	for _, hook := range s.hooks[p] {
-		if running.Go(hook); p != liveness {
+		running.Go(hook)
+		if p != liveness {
 			running.Wait()
 		}
 	}

@@ -60,7 +60,8 @@ func (l undoLimits) waitSince(election change, defaultLimit, grace time.Duration
 		if ms < 0 {
 			ms = defaultLimit.Milliseconds()
 		}
-		if longest = max(longest, ms); !limit.tiered {
+		longest = max(longest, ms)
+		if !limit.tiered {
 			ms = 0
 		}
 		if seen >= election.index {

@@ -61,7 +61,8 @@ func (s *simulation) countCut(from, to string, by int) {
 		s.network.Cut(from, to)
 		return
 	}
-	if s.network.Heal(from, to); w.cuts[[2]string{to, from}] > 0 {
+	s.network.Heal(from, to)
+	if w.cuts[[2]string{to, from}] > 0 {
 		s.network.Cut(to, from)
 	}
 }

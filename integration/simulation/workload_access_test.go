@@ -49,7 +49,8 @@ func accessRules(a *actor) {
 			}
 			err := known.Change(client.Broker(oneOf(a.random, a.brokers()...).id), g)
 			changed[g] = time.Now()
-			if a.tracef("changed the %s of %s: %v", g.Kind, g.User, err); err == nil && known[g] {
+			a.tracef("changed the %s of %s: %v", g.Kind, g.User, err)
+			if err == nil && known[g] {
 				given = append(given, g)
 			}
 			time.Sleep(upTo(a.random, 2*time.Second))

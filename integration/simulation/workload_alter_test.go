@@ -150,7 +150,8 @@ func TestASettingHasAValueThatNothingHasOverwritten(t *testing.T) {
 			time.Sleep(time.Second)
 			return l.begin(topic, []string{"key=" + value})
 		}
-		if begin("t", "unanswered")(context.DeadlineExceeded); l.possible("t", "key") != nil {
+		begin("t", "unanswered")(context.DeadlineExceeded)
+		if l.possible("t", "key") != nil {
 			t.Error("a request without a response must leave the first value possible")
 		}
 		begin("t", "overwritten")(nil)

@@ -44,7 +44,8 @@ func (e *erasure) setBack(saved *checkpoint.Checkpoint) {
 		return
 	}
 	at := slices.IndexFunc(saved.Erasures, func(stored *image.Erasure) bool { return stored.Digest == e.digest })
-	if e.stored = nil; at >= 0 {
+	e.stored = nil
+	if at >= 0 {
 		e.stored = saved.Erasures[at]
 	}
 }

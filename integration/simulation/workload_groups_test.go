@@ -144,7 +144,8 @@ func (g *readerGroup) consume(record *kgo.Record) {
 		c = newConsumption()
 		g.consumed[record.Partition] = c
 	}
-	if c.advance(record.Offset+1, g.lastSent[record.Partition], record); c.position() == record.Offset+1 {
+	c.advance(record.Offset+1, g.lastSent[record.Partition], record)
+	if c.position() == record.Offset+1 {
 		g.lastSent[record.Partition] = record.Timestamp
 	}
 }
@@ -176,7 +177,8 @@ func (m *groupMember) commit(client *kgo.Client) {
 		}
 	}
 	m.mu.Unlock()
-	if asked.Topics = append(asked.Topics, topic); len(partitions) == 0 || asked.Generation < 0 {
+	asked.Topics = append(asked.Topics, topic)
+	if len(partitions) == 0 || asked.Generation < 0 {
 		return
 	}
 	ctx, cancel := request()

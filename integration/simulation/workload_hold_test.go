@@ -21,7 +21,8 @@ func legalHold(a *actor) {
 		for ; !a.over(); time.Sleep(upTo(a.random, 8*a.session)) {
 			p := oneOf(a.random, a.worthHolding()...)
 			err := a.alterTopic(admin, p.topic.name, []string{"firn.hold=true"})
-			if a.tracef("put %s under a hold: %v", p.topic.name, err); err == nil {
+			a.tracef("put %s under a hold: %v", p.topic.name, err)
+			if err == nil {
 				time.Sleep(lingering)
 				expectNothingRemoved(a, client, p)
 			}

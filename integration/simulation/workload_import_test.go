@@ -194,7 +194,8 @@ func (j *importJob) run(ctx context.Context, a *actor, files []*importFile) erro
 		if files[i].done.IsZero() && reported.Earlier > 0 {
 			a.reach(importContinued, 1)
 		}
-		if files[i].groups = append(files[i].groups, reported.Group); err == nil {
+		files[i].groups = append(files[i].groups, reported.Group)
+		if err == nil {
 			files[i].done = begun
 		}
 	}
@@ -209,7 +210,8 @@ func (j *importJob) dial(ctx context.Context, s *simulation, address string) (ne
 	}
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if j.conns = append(j.conns, conn); j.killed {
+	j.conns = append(j.conns, conn)
+	if j.killed {
 		conn.Close()
 	}
 	return conn, nil

@@ -46,7 +46,8 @@ func (m *migration) startClients(a *actor) {
 	a.work(func(a *actor) {
 		defer close(m.earlyMoved)
 		m.early.consume(a, m, time.Now().Add(upTo(a.random, 25*a.session)))
-		if <-m.created; m.copyOf(m.originals()[0]) != nil && !m.lossy && !m.forced {
+		<-m.created
+		if m.copyOf(m.originals()[0]) != nil && !m.lossy && !m.forced {
 			m.early.move(a, m)
 		}
 	})
@@ -196,7 +197,8 @@ func (g *movingGroup) fetchCurrent(a *actor) (offset int64) {
 		if offset = g.fetch(a); offset >= g.offset {
 			break
 		}
-		if a.sampleReplicas(); !a.hadStaleLeader(offsetsTopic, asked) {
+		a.sampleReplicas()
+		if !a.hadStaleLeader(offsetsTopic, asked) {
 			break
 		}
 		a.tracef("%s gets offset %d while a replaced coordinator is active", g.name, offset)

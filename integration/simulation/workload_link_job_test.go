@@ -41,7 +41,8 @@ func (j *statefulJob) run(a *actor, m *migration) {
 			continue
 		}
 		j.offset, j.commits = end, append(j.commits, jobCommit{end, producer.offset + int64(len(producer.records))})
-		if j.commit(a, end, atSource); a.random.IntN(3) == 0 {
+		j.commit(a, end, atSource)
+		if a.random.IntN(3) == 0 {
 			j.tryStart(a, m)
 		}
 	}
@@ -71,7 +72,8 @@ func (j *statefulJob) move(a *actor, m *migration) {
 	if info, found := m.image().TopicInfo(linkedChangelog); found {
 		cut = info.Link.Cuts[0].Offset
 	}
-	switch j.judge(a, m, offset, cut); {
+	j.judge(a, m, offset, cut)
+	switch {
 	case len(j.commits) == 0 || offset == j.offset:
 	case a.excuse("link-forced", m.forced && offset < j.offset):
 		a.reach(linkJobRepeated, 1)

@@ -126,7 +126,8 @@ func (m *migration) strikeSource(a *actor) {
 		loss = machine.LoseNothing // the last commits of the groups must stay
 	}
 	a.tracef("the source crashes: %v", loss)
-	if a.network.Kill(sourceHost); m.lossy && loss != machine.LoseNothing {
+	a.network.Kill(sourceHost)
+	if m.lossy && loss != machine.LoseNothing {
 		m.permitTruncation()
 	}
 	m.disks = m.disks.Clone(loss, a.random)

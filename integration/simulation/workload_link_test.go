@@ -131,7 +131,8 @@ func (m *migration) run(a *actor) {
 		time.Sleep(upTo(a.random, 2*time.Second))
 	}
 	m.moving.Store(true)
-	if m.clients.Wait(); !m.forced {
+	m.clients.Wait()
+	if !m.forced {
 		time.AfterFunc(upTo(a.random, 5*time.Second), heal)
 	}
 	if !m.standby {
@@ -141,7 +142,8 @@ func (m *migration) run(a *actor) {
 		m.promote(a)
 	}
 	heal()
-	if endFaults(); m.standby {
+	endFaults()
+	if m.standby {
 		m.awaitCaughtUp(a)
 	} else {
 		m.continueHere(a)
@@ -301,7 +303,8 @@ func (m *migration) continueHere(a *actor) {
 	if len(moved) > 0 {
 		a.work(func(a *actor) { newTransactor("mover", func() []*partition { return moved }).run(a) })
 	}
-	if m.late.move(a, m); m.job != nil {
+	m.late.move(a, m)
+	if m.job != nil {
 		m.job.move(a, m)
 	}
 	<-m.earlyMoved

@@ -19,7 +19,8 @@ func offsetCommits(a *actor) {
 		admin := a.admin()
 		defer admin.Close()
 		for ; !a.over(); time.Sleep(upTo(a.random, time.Second)) {
-			if c.commit(a, admin); a.random.IntN(3) == 0 {
+			c.commit(a, admin)
+			if a.random.IntN(3) == 0 {
 				_ = c.check(a, admin) // it is checked again at the end
 			}
 		}
@@ -54,7 +55,8 @@ func (c *committer) commit(a *actor, admin *kadm.Client) {
 	asked := time.Now()
 	sent := commit{offset: c.sent, sent: asked}
 	err := admin.CommitAllOffsets(ctx, committerGroup, offsets)
-	if a.tracef("committed offset %d: %v", c.sent, err); err == nil {
+	a.tracef("committed offset %d: %v", c.sent, err)
+	if err == nil {
 		c.acknowledged, c.asked = c.sent, asked
 		sent.acknowledged = time.Now()
 	}

@@ -140,7 +140,8 @@ func (j *job) start(a *actor) (err error) {
 	asked := time.Now()
 	a.sampleReplicas()
 	state, err := j.reader.scanToEnd(a, j.changelog, true)
-	if j.counts = countsIn(state); err == nil && a.hadStaleLeader(j.changelog.topic.name, asked) {
+	j.counts = countsIn(state)
+	if err == nil && a.hadStaleLeader(j.changelog.topic.name, asked) {
 		return errors.New("a replaced leader may have served the changelog")
 	}
 	return err
@@ -244,7 +245,8 @@ func (j *job) results(txn *transaction, records []*kgo.Record) (results []*kgo.R
 			Value: fmt.Appendf(nil, "%v %s %d", word, txn.name, len(results)),
 		}
 		p.add(contentOf(r), origin{once: true, transaction: txn})
-		if results, targets = append(results, r), append(targets, p); !slices.Contains(txn.partitions, p) {
+		results, targets = append(results, r), append(targets, p)
+		if !slices.Contains(txn.partitions, p) {
 			txn.partitions = append(txn.partitions, p)
 		}
 	}

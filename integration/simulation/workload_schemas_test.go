@@ -97,7 +97,8 @@ func isNotFound(err error) bool {
 
 func (a *actor) register(subject, field string) (int, error) {
 	id, err := a.anyRegistry().RegisterSchema(a.ended, subject, schemaWith(field), -1, -1)
-	if a.tracef("registered %s under %s as %d: %v", field, subject, id, err); err == nil {
+	a.tracef("registered %s under %s as %d: %v", field, subject, id, err)
+	if err == nil {
 		a.noteSchema(id, schemaWith(field).Schema)
 	}
 	return id, err
@@ -149,7 +150,8 @@ func (a *actor) registerAndPurge(name string) {
 			_, err = a.anyRegistry().DeleteSubject(a.ended, name, how)
 		}
 	}
-	if a.tracef("deleted %s permanently: %v", name, err); err == nil {
+	a.tracef("deleted %s permanently: %v", name, err)
+	if err == nil {
 		purge.acknowledged = time.Now()
 	}
 	a.schemas.mu.Lock()

@@ -57,7 +57,8 @@ func configureShareGroup(a *actor, committedOnly bool) {
 		group.Configs = append(group.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: name, Value: &value})
 	}
 	set("share.auto.offset.reset", "earliest")
-	if set("errors.deadletterqueue.topic.name", deadLetterTopic); committedOnly {
+	set("errors.deadletterqueue.topic.name", deadLetterTopic)
+	if committedOnly {
 		set("share.isolation.level", "read_committed")
 	}
 	client := a.client()
@@ -188,7 +189,8 @@ func (m *shareMember) exchange(draining bool, maxRecords int32) {
 		m.take(got, sent)
 		err = m.client.checked(p, nil, func() int16 { return got.ErrorCode })
 	}
-	if m.epoch++; err != nil {
+	m.epoch++
+	if err != nil {
 		a.tracef("failed to fetch %v from broker %d: %v", p, route.Leader, err)
 		m.epoch = 0
 	}

@@ -60,7 +60,8 @@ func (c *rawClient) send(a *actor, p *partition, r *kgo.Record, w *write, acksAl
 	case errors.Is(err, kerr.NotEnoughReplicas):
 		p.model.mu.Lock()
 		defer p.model.mu.Unlock()
-		if w.rejected = err; w.highest >= 0 {
+		w.rejected = err
+		if w.highest >= 0 {
 			a.failf("%v was read at offset %d of %v, and is rejected with %v", w, w.highest, p, err)
 		}
 	}

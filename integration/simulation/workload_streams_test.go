@@ -82,7 +82,8 @@ func (m *streamsMember) runForAWhile() {
 		_ = m.heartbeat() // it is repeated
 		time.Sleep(upTo(m.a.random, 1500*time.Millisecond))
 	}
-	if m.dropTasks(); m.a.random.IntN(3) > 0 {
+	m.dropTasks()
+	if m.a.random.IntN(3) > 0 {
 		_, _ = m.send(apitest.StreamsHeartbeat(streamsGroupName, m.id, -1, nil, nil)) // or its session ends
 	}
 }
@@ -152,7 +153,8 @@ func (m *streamsMember) accept(response *kmsg.StreamsGroupHeartbeatResponse, sen
 	if m.epoch == 0 {
 		m.joined = sent
 	}
-	if m.epoch, m.confirmed = response.MemberEpoch, sent; response.ActiveTasks != nil {
+	m.epoch, m.confirmed = response.MemberEpoch, sent
+	if response.ActiveTasks != nil {
 		m.active = response.ActiveTasks
 		m.a.tracef("%s runs %v in epoch %d", m.id, m.tasks(), m.epoch)
 	}

@@ -61,7 +61,8 @@ func tables(a *actor) {
 			defer client.Close()
 			for ; !a.over(); time.Sleep(upTo(a.random, 8*time.Second)) {
 				result, _ := l.export(a, client, true) // it is traced
-				if a.reach(tableWaited, len(result.Waiting)); a.random.IntN(6) == 0 {
+				a.reach(tableWaited, len(result.Waiting))
+				if a.random.IntN(6) == 0 {
 					l.interfere(a)
 				}
 			}
@@ -146,7 +147,8 @@ func (l *lake) interfere(a *actor) {
 	_, err = catalog.Commit(a.ended, table, iceberg.Commit{
 		Updates: []iceberg.TableUpdate{{Action: iceberg.SetRef, RefName: iceberg.Main, Ref: parent}},
 	})
-	if a.tracef("rolled the table back: %v", err); err == nil {
+	a.tracef("rolled the table back: %v", err)
+	if err == nil {
 		l.rollbacks.Add(1)
 		a.reach(tableRolledBack, 1)
 	}
@@ -208,7 +210,8 @@ func (*tableRun) Resume(context.Context, *export.Plan) error { return nil }
 func (*tableRun) Pin() json.RawMessage                       { return nil }
 
 func (r *tableRun) Release() {
-	if r.source.Use(nil, nil); r.pin.ID != "" {
+	r.source.Use(nil, nil)
+	if r.pin.ID != "" {
 		_ = r.call(oneOf(r.random, r.brokers()...), http.MethodDelete, view.PathPins+"/"+r.pin.ID, "", nil)
 		r.pin = view.Pin{}
 	}

@@ -264,7 +264,8 @@ func (u *undoer) check() error {
 	if err != nil {
 		return fmt.Errorf("fetch the offset: %w", errors.Join(err, kerr.RequestTimedOut))
 	}
-	if u.sampleReplicas(); found < u.acknowledged && !u.hadStaleLeader(offsetsTopic, asked) {
+	u.sampleReplicas()
+	if found < u.acknowledged && !u.hadStaleLeader(offsetsTopic, asked) {
 		committed := u.asked
 		u.suspectUnless("lost-group-state", func() bool {
 			return u.model.lostState(offsetsTopic, undoneGroup, committed) || p.lost(anyOffset, committed)

@@ -58,7 +58,8 @@ func TestArchiveInABucketSurvivesKillsWhileItGrows(t *testing.T) {
 		run, said := a.start(a.command("topics/orders"))
 		a.await("more records", func() bool { return a.written() > before+int64(100*kills) })
 		run.Process.Kill()
-		if run.Wait(); !run.ProcessState.Exited() {
+		run.Wait()
+		if !run.ProcessState.Exited() {
 			kills++
 		} else if !run.ProcessState.Success() {
 			t.Fatal(said)

@@ -147,7 +147,8 @@ func (j *javaJudge) uuidTable() {
 	created := must(http.Post(j.url+"/v1/namespaces/own/tables", "application/json", strings.NewReader(`{"name":"shops",
 		"schema":{"type":"struct","fields":[{"id":1,"name":"shop","type":"uuid","required":false}]},
 		"partition-spec":{"spec-id":0,"fields":[{"source-id":1,"field-id":1000,"name":"shop","transform":"identity"}]}}`)))
-	if created.Body.Close(); created.StatusCode != http.StatusOK {
+	created.Body.Close()
+	if created.StatusCode != http.StatusOK {
 		j.Fatal(created.Status)
 	}
 	j.createTopic("shops")

@@ -35,7 +35,8 @@ func withSettings(t *testing.T, settings ...string) *site {
 
 func TestManagedTablesThroughTheReadOnlyCatalog(t *testing.T) {
 	s := withSettings(t, "firn.export.warehouse=file://"+filepath.Join(t.TempDir(), "ware house"))
-	if s.flights("-p 2"); s.broker.Child() != 0 {
+	s.flights("-p 2")
+	if s.broker.Child() != 0 {
 		t.Error("a node without tables has a child process")
 	}
 	s.managed("catalog", s.broker.HTTP, must(filepath.Abs("../../docs/guides/managed-tables.md")))
@@ -63,7 +64,8 @@ func TestManagedTablesOnS3(t *testing.T) {
 	s := withSettings(t, "firn.object.store="+store, "firn.backup.interval.ms=0") // uploads do not wait
 	s.flights("-p 2 -c segment.bytes=1048576 -c segment.ms=9000000000000")
 	s.await("an upload", func() bool { return sum(s.admin.ListLatestRemoteOffsets(t.Context(), "flights")) > 0 })
-	if s.managed("in_bucket", s.broker.HTTP, store); strings.Contains(s.broker.Tail(), "through the brokers") {
+	s.managed("in_bucket", s.broker.HTTP, store)
+	if strings.Contains(s.broker.Tail(), "through the brokers") {
 		t.Error(s.broker.Tail())
 	}
 }
@@ -107,7 +109,8 @@ func killExporters(t *testing.T, kills int) {
 			}
 			return false
 		})
-		if <-time.After(time.Duration(random.IntN(20)) * time.Millisecond); kill%2 == 0 {
+		<-time.After(time.Duration(random.IntN(20)) * time.Millisecond)
+		if kill%2 == 0 {
 			syscall.Kill(child, syscall.SIGKILL)
 			continue
 		}

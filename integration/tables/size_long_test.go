@@ -36,7 +36,8 @@ func (s *site) measure(what string, mostMiB int64, line string) time.Duration {
 		s.Fatalf("%s: %v: %s", what, err, output)
 	}
 	cpu, peak := cmd.ProcessState.UserTime()+cmd.ProcessState.SystemTime(), cmd.ProcessState.SysUsage().(*syscall.Rusage).Maxrss>>10
-	if s.Logf("%s: %d MiB, %v of CPU", what, peak, cpu); peak > mostMiB {
+	s.Logf("%s: %d MiB, %v of CPU", what, peak, cpu)
+	if peak > mostMiB {
 		s.Errorf("%s takes more than %d MiB", what, mostMiB)
 	}
 	return cpu
@@ -100,7 +101,8 @@ func TestLongWideTablesStayWithin640MiB(t *testing.T) {
 	s, random := withFirn(t, "firn.registry.listener="+registry), rand.New(rand.NewPCG(1, 1))
 	body := must(json.Marshal(map[string]string{"schema": `{"type":"record","name":"Wide","fields":[` + strings.Join(declared, ",") + `]}`}))
 	registered := must(http.Post("http://"+registry+"/subjects/wide-value/versions", "application/json", bytes.NewReader(body)))
-	if registered.Body.Close(); registered.StatusCode != http.StatusOK {
+	registered.Body.Close()
+	if registered.StatusCode != http.StatusOK {
 		t.Fatal(registered.Status)
 	}
 	s.sh("firn topic create wide -p 8")
@@ -118,7 +120,8 @@ func TestLongWideTablesStayWithin640MiB(t *testing.T) {
 				}
 			}
 			record := &kgo.Record{Topic: "wide", Partition: int32(row % partitions), Key: must(json.Marshal(row)), Value: value}
-			if s.client.Produce(t.Context(), record, nil); row%500 == 0 || row == rows-1 {
+			s.client.Produce(t.Context(), record, nil)
+			if row%500 == 0 || row == rows-1 {
 				s.check(s.client.Flush(t.Context()))
 			}
 		}

@@ -126,7 +126,8 @@ func TestLongDebeziumGivesTheTableOfPostgreSQL(t *testing.T) {
 		name, sql, _ := strings.Cut(step, "\n")
 		t.Log(name)
 		mark := fmt.Sprint("end-of-step-", i)
-		if psql(fmt.Sprintf("%s; insert into orders (id, note) values (%d, '%s')", sql, -1-i, mark)); i == 0 {
+		psql(fmt.Sprintf("%s; insert into orders (id, note) values (%d, '%s')", sql, -1-i, mark))
+		if i == 0 {
 			s.startDebezium(port)
 		}
 		s.await(name, func() bool { return strings.Contains(s.sh("firn consume db.public.orders -o :end"), mark) })

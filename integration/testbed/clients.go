@@ -87,7 +87,8 @@ func (c *Clients) Within(patience time.Duration, what string, holds func() bool)
 func (c *Clients) Await(patience, pause time.Duration, what string, holds func() bool) {
 	c.Helper()
 	for waited := time.Duration(0); waited < patience; {
-		if synctest.Wait(); holds() {
+		synctest.Wait()
+		if holds() {
 			return
 		}
 		step := pause + waited/16

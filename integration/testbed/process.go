@@ -38,7 +38,8 @@ func (l *processLog) Write(line []byte) (int, error) {
 // stop shuts the node down, or cancels its start. A failed start is not an error of the shutdown.
 func (p *Process) stop(ctx context.Context) error {
 	p.cancel()
-	if <-p.Started; p.Err != nil {
+	<-p.Started
+	if p.Err != nil {
 		return nil
 	}
 	return p.Node.Stop(ctx)

@@ -134,7 +134,8 @@ func (c *Cluster) AcceptQueued(topic string, count int, held ...int64) *kgo.Clie
 	got := 0
 	for got < count && ctx.Err() == nil {
 		for _, record := range member.PollFetches(ctx).Records() {
-			if got++; !slices.Contains(held, record.Offset) {
+			got++
+			if !slices.Contains(held, record.Offset) {
 				record.Ack(kgo.AckAccept)
 			}
 		}

@@ -97,7 +97,8 @@ func (c *Cluster) AwaitRows(name string, want int) {
 			table.Snapshots[len(table.Snapshots)-1].Summary["total-records"] == fmt.Sprint(want)
 	}
 	c.Within(90*time.Second, fmt.Sprintf("%s has %d rows", name, want), has)
-	if c.Sleep(5 * time.Second); !has() {
+	c.Sleep(5 * time.Second)
+	if !has() {
 		c.Fatalf("%s has more than %d rows", name, want)
 	}
 }

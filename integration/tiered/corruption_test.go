@@ -73,7 +73,8 @@ func TestCorruptSegmentOfOnlyReplicaIsReportedAndUploadsContinue(t *testing.T) {
 
 func TestCorruptSegmentIsKeptWhileAnotherReplicaIsDown(t *testing.T) {
 	withCorruptSegment(t, []int{1, 2}, func(c *testbed.Cluster, sent []*kgo.Record) {
-		if c.Sleep(5 * time.Minute); c.TierOfT().End != 0 {
+		c.Sleep(5 * time.Minute)
+		if c.TierOfT().End != 0 {
 			t.Fatalf("the partition is uploaded up to offset %d", c.TierOfT().End)
 		}
 		c.Begin(2)

@@ -101,7 +101,8 @@ func TestPackMixedObjectsAreServedByDiskCache(t *testing.T) {
 		cached := cachedChunks(s)
 		responseOf[view.Packing](s, http.MethodPost, view.PathPack+"/t")
 		s.WaitUntil("all objects are packed", func() bool { return formsOf(s, "t") == "zzzz" })
-		if s.Sleep(time.Minute); cachedChunks(s) != cached/2 {
+		s.Sleep(time.Minute)
+		if cachedChunks(s) != cached/2 {
 			t.Errorf("two of four objects were replaced, and %d of %d chunks are left", cachedChunks(s), cached)
 		}
 		expectCached()

@@ -317,16 +317,19 @@ func TestRemoteReadCacheDropsDeletedRecords(t *testing.T) {
 		all := fill(0)
 		s.Stop()
 		s.Start()
-		if s.Sleep(time.Minute); all < 4 || cachedChunks(s) != all {
+		s.Sleep(time.Minute)
+		if all < 4 || cachedChunks(s) != all {
 			t.Fatalf("%d chunks were cached, and %d are after a restart", all, cachedChunks(s))
 		}
 
 		s.DeleteRecords("events", 100)
-		if s.Sleep(time.Minute); cachedChunks(s) >= all || cachedChunks(s) == 0 {
+		s.Sleep(time.Minute)
+		if cachedChunks(s) >= all || cachedChunks(s) == 0 {
 			t.Errorf("some records are deleted, and %d of %d chunks are left", cachedChunks(s), all)
 		}
 		s.AlterTopic("events", "cleanup.policy=compact", "internal.segment.bytes=100000000") // one object replaces all
-		if s.Sleep(10 * time.Minute); cachedChunks(s) > 0 {
+		s.Sleep(10 * time.Minute)
+		if cachedChunks(s) > 0 {
 			t.Errorf("compaction has replaced the objects, and %d chunks are left", cachedChunks(s))
 		}
 
@@ -336,7 +339,8 @@ func TestRemoteReadCacheDropsDeletedRecords(t *testing.T) {
 		testbed.Try(s.Admin().DeleteTopic(s.Ctx(), "events")).OrFail(t)
 		s.Stop()
 		s.Start()
-		if s.Sleep(time.Minute); cachedChunks(s) > 0 {
+		s.Sleep(time.Minute)
+		if cachedChunks(s) > 0 {
 			t.Errorf("the topic is deleted, and %d chunks are left", cachedChunks(s))
 		}
 	})

@@ -143,7 +143,8 @@ func TestTablesOutliveTheirTopicAndTheUpkeepOfTheBucket(t *testing.T) {
 		c.Wipe(4)
 		c.Restore(4, firn.RestoreOptions{})
 		c.Begin(4)
-		if c.Sleep(3 * time.Minute); !maps.Equal(before, keys("lake/")) {
+		c.Sleep(3 * time.Minute)
+		if !maps.Equal(before, keys("lake/")) {
 			t.Errorf("the warehouse had %v and has %v", before, keys("lake/"))
 		}
 		c.ExpectResponse(4, "GET /iceberg/v1/namespaces/web/tables", 200, `"name":"t"`)
@@ -181,7 +182,8 @@ func TestTablesReadFromOtherBrokersOverTLSAndSASL(t *testing.T) {
 		for partition := range int32(3) {
 			g.ProduceBatches("t", partition, 0, 20)
 		}
-		if g.AwaitRows("web.t", 60); g.LeaderOf("t", 0) == g.LeaderOf("t", 1) {
+		g.AwaitRows("web.t", 60)
+		if g.LeaderOf("t", 0) == g.LeaderOf("t", 1) {
 			t.Error("one broker leads both partitions")
 		}
 	})

@@ -250,7 +250,8 @@ func TestHiddenObjectsAreNotMerged(t *testing.T) {
 		c.SetForAll("firn.tier.merge.bytes", "100000")
 		c.Within(time.Minute, "objects are merged", func() bool { return c.TierOfT().Segments < before })
 		_, items, err := c.Inspect(4).Items(kafka.TopicIDPartition{ID: c.TopicT().ID})
-		if testbed.Must(t, err); items[0].Summary().EndOffset != 100 || items[1].Summary().EndOffset != 200 {
+		testbed.Must(t, err)
+		if items[0].Summary().EndOffset != 100 || items[1].Summary().EndOffset != 200 {
 			t.Errorf("the manifest starts with %+v", items[:2])
 		}
 	})

@@ -192,7 +192,8 @@ func TestRecordsThatAreGivenUpLeaveALastingGapInTheTable(t *testing.T) {
 			withTable(t, test.tiered, func(c exported) {
 				c.fallBehind("retention.ms=5000")
 				test.giveUp(c)
-				if c.Sleep(5 * time.Second); test.tiered == "true" {
+				c.Sleep(5 * time.Second)
+				if test.tiered == "true" {
 					testbed.ExpectEqual(t, "the first offset in the bucket", c.TierOfT().Start, int64(100+test.lost))
 				}
 				c.SetForAll(settings.ExportPaused, "false")

@@ -57,7 +57,8 @@ func TestProducersAndTransactionsContinueAfterAnUndo(t *testing.T) {
 		testbed.ExpectSame(t, slices.DeleteFunc(read, func(r *kgo.Record) bool { return r.Attrs.IsControl() }), sent)
 		producers := testbed.Try(c.Admin().DescribeProducers(c.Ctx(), nil)).OrFail(t)["t"].Partitions[0].ActiveProducers
 		id, _, err := committed.ProducerID(c.Ctx())
-		if testbed.Must(t, err); producers[id].LastSequence != 299 && producers[id].ProducerEpoch == 0 || len(producers) != 3 {
+		testbed.Must(t, err)
+		if producers[id].LastSequence != 299 && producers[id].ProducerEpoch == 0 || len(producers) != 3 {
 			t.Errorf("the producers are %+v", producers)
 		}
 	})
@@ -211,7 +212,8 @@ func TestADeletedTopicIsCollectedAfterItsDueTimeOrADrop(t *testing.T) {
 			c.Sleep(after)
 			var names []string
 			for _, topic := range c.DeletedTopics() {
-				if names = append(names, topic.Topic); len(c.Objects(prefixes[topic.Topic])) == 0 {
+				names = append(names, topic.Topic)
+				if len(c.Objects(prefixes[topic.Topic])) == 0 {
 					t.Errorf("%s is listed, and has no objects", topic.Topic)
 				}
 			}

@@ -92,7 +92,8 @@ func (s *site) killAfterACommit(line, topic string, total int) {
 		}
 	})
 	ends, err := s.admin.ListEndOffsets(s.t.Context(), topic)
-	if s.t.Logf("%s ends at %d", topic, ends[topic][0].Offset); err != nil || ends[topic][0].Offset >= int64(total) {
+	s.t.Logf("%s ends at %d", topic, ends[topic][0].Offset)
+	if err != nil || ends[topic][0].Offset >= int64(total) {
 		s.t.Fatalf("firn %s was killed too late: %v", line, err)
 	}
 }

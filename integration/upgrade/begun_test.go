@@ -117,7 +117,8 @@ func (s *site) finishOrders(commit string) {
 	for _, row := range readExport[order](s.t, "orders") {
 		prices = append(prices, row.Price)
 	}
-	if slices.Sort(prices); !slices.Equal(prices, []int64{10, 11, 12}) {
+	slices.Sort(prices)
+	if !slices.Equal(prices, []int64{10, 11, 12}) {
 		s.t.Errorf("the rows have the prices %v", prices)
 	}
 	if commit != release02 && commit != release03 { // which make a text column of orderTime

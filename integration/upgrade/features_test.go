@@ -193,7 +193,8 @@ func (u *upgraded) startNode(binary string, settings ...string) *upgraded {
 	other := &upgraded{user: connect(u.t, node.Address), fleet: u.fleet}
 	u.t.Cleanup(func() {
 		other.client.Close()
-		if node.Kill(); u.t.Failed() {
+		node.Kill()
+		if u.t.Failed() {
 			u.t.Logf("the single node:\n%s", node.Tail())
 		}
 	})

@@ -96,7 +96,8 @@ func TestUnappliedRaftEntriesOfAReleaseHaveTheirOriginalEffect(t *testing.T) {
 	for _, id := range []string{"1", "2", "3"} {
 		counts = append(counts, unappliedEntries(t, filepath.Join(dir, id, "data", "metadata")))
 	}
-	if t.Logf("the nodes have %v unapplied entries", counts); slices.Min(counts) == 0 || slices.Max(counts) < lateChanges {
+	t.Logf("the nodes have %v unapplied entries", counts)
+	if slices.Min(counts) == 0 || slices.Max(counts) < lateChanges {
 		t.Fatal("the archive has too few")
 	}
 	dirs, settings := archivedCluster(t, dir)

@@ -43,7 +43,8 @@ func TestAnAdoptionDoesNotAnnounceAMigration(t *testing.T) {
 	var lines strings.Builder
 	deps := firn.Dependencies{Logger: slog.New(slog.NewTextHandler(&lines, nil))}
 	_, err := restore.Adopt(t.Context(), config(t, unpackMigration(t, paused)), deps, restore.AdoptOptions{})
-	if must(t, err); strings.Contains(lines.String(), "retention") {
+	must(t, err)
+	if strings.Contains(lines.String(), "retention") {
 		t.Errorf("the adoption logs: %s", &lines)
 	}
 }

@@ -106,7 +106,8 @@ func (s *site) expectPrices(want ...float64) {
 	for _, row := range rows {
 		prices = append(prices, row.Price)
 	}
-	if slices.Sort(prices); !slices.Equal(prices, want) {
+	slices.Sort(prices)
+	if !slices.Equal(prices, want) {
 		s.t.Errorf("the table has the prices %v, want %v", prices, want)
 	}
 }

@@ -47,7 +47,8 @@ func newFleetOf(t *testing.T, count int) *fleet {
 			if node == nil {
 				continue
 			}
-			if node.Kill(); t.Failed() {
+			node.Kill()
+			if t.Failed() {
 				t.Logf("node %d:\n%s", i+1, node.Tail())
 			}
 		}

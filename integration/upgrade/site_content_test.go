@@ -140,7 +140,8 @@ func (s *site) joinStreams() (epoch int32) {
 			return false
 		}
 		reported := len(active)
-		if epoch = response.MemberEpoch; response.ActiveTasks != nil {
+		epoch = response.MemberEpoch
+		if response.ActiveTasks != nil {
 			active = response.ActiveTasks
 		}
 		return reported == 2

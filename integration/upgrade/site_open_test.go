@@ -210,7 +210,8 @@ func (s *site) advance() {
 	s.round++
 	value := fmt.Sprint("round ", s.round)
 	for topic := range s.topics {
-		switch s.topics[topic] = append(s.topics[topic], value); topic {
+		s.topics[topic] = append(s.topics[topic], value)
+		switch topic {
 		case attachedTopic, linkedTopic:
 			s.source.send(topic, value)
 		case ledgerTopic:

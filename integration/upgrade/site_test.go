@@ -66,7 +66,8 @@ func newSite(t *testing.T, binary, dir string, size int) *site {
 		s.client.Close()
 		s.source.client.Close()
 		for id, node := range s.nodes {
-			if node.Kill(); t.Failed() {
+			node.Kill()
+			if t.Failed() {
 				t.Logf("node %d:\n%s", id, node.Tail())
 			}
 		}

@@ -34,7 +34,8 @@ func TestAConditionSurvivesTheWireUnlessItIsTooLarge(t *testing.T) {
 	for _, parts := range []int{2, maxConditionParts} {
 		want := skip.AnyOf(slices.Repeat([]*skip.Condition{leaf}, parts)...)
 		var partition kmsg.ListOffsetsRequestTopicPartition
-		if AskLookup(&partition, skip.Lookup{Where: want}); parts == maxConditionParts {
+		AskLookup(&partition, skip.Lookup{Where: want})
+		if parts == maxConditionParts {
 			want = nil
 		}
 		if got := ConditionAsked(&partition); !reflect.DeepEqual(got, want) {
@@ -43,7 +44,8 @@ func TestAConditionSurvivesTheWireUnlessItIsTooLarge(t *testing.T) {
 	}
 	var partition kmsg.ListOffsetsResponseTopicPartition
 	AddAnswer(&partition, skip.Answer{Skips: skip.List{{From: 1, To: 2}}})
-	if partition.UnknownTags.Set(whereTag, []byte("{")); AnswerIn(&partition).Skips != nil {
+	partition.UnknownTags.Set(whereTag, []byte("{"))
+	if AnswerIn(&partition).Skips != nil {
 		t.Error("an answer without its writers rules out offsets")
 	}
 }

@@ -47,7 +47,8 @@ func TestAnAssertionAuthenticatesTheClient(t *testing.T) {
 			t.Fatal(err)
 		}
 		_, err = cfg.Login.Authorization(t.Context())
-		if issuer.Close(); !slices.Equal(got, test.want) || (err == nil) != slices.Contains(test.statuses, 200) {
+		issuer.Close()
+		if !slices.Equal(got, test.want) || (err == nil) != slices.Contains(test.statuses, 200) {
 			t.Errorf("%s: %v after the requests %q", test.name, err, got)
 		}
 	}
@@ -69,7 +70,8 @@ func TestAnIssuerMayHaveOnlyACommonName(t *testing.T) {
 			t.Fatal(err)
 		}
 		_, err = source.token(t.Context())
-		if issuer.Close(); (err == nil) != accepted {
+		issuer.Close()
+		if (err == nil) != accepted {
 			t.Errorf("with the common name %s: %v", name, err)
 		}
 	}

@@ -131,7 +131,8 @@ func referenceTruncation(h History, end int64, leader End) int64 {
 func referenceShareCut(state, log History, leaderEpoch kafka.LeaderEpoch, logEnd int64) int64 {
 	endOf := func(epoch kafka.LeaderEpoch) (end int64, missing bool) {
 		next := sort.Search(len(log), func(i int) bool { return log[i].Epoch > epoch })
-		if end = logEnd; next < len(log) {
+		end = logEnd
+		if next < len(log) {
 			end = min(end, log[next].StartOffset)
 		}
 		return end, next > 0 && log[next-1].Epoch != epoch
@@ -139,7 +140,8 @@ func referenceShareCut(state, log History, leaderEpoch kafka.LeaderEpoch, logEnd
 	end, _ := endOf(leaderEpoch)
 	for _, own := range slices.Backward(state) {
 		epochEnd, missing := endOf(own.Epoch)
-		if end = min(end, epochEnd); !missing {
+		end = min(end, epochEnd)
+		if !missing {
 			break
 		}
 		end = min(end, own.StartOffset)

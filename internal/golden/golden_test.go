@@ -20,7 +20,8 @@ func TestCheckPartFailsOnlyIfThePartDiffers(t *testing.T) {
 	}
 	for c, want := range map[[2]string]bool{{">", "b"}: false, {">", "x"}: true, {"", "b>c"}: false, {"", "b"}: true} {
 		r := &recorder{TB: t}
-		if CheckPart(r, path, "<", c[0], c[1]); r.failed != want {
+		CheckPart(r, path, "<", c[0], c[1])
+		if r.failed != want {
 			t.Errorf("end %q and part %q: failed is %v", c[0], c[1], r.failed)
 		}
 	}

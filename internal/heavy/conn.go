@@ -45,7 +45,8 @@ func isReadable(socket uintptr) bool {
 func (c *steppedConn) Write(p []byte) (written int, err error) {
 	for step := range c.budget.Steps(p) {
 		n, err := c.Conn.Write(step)
-		if written += n; err != nil {
+		written += n
+		if err != nil {
 			return written, err
 		}
 	}

@@ -113,7 +113,8 @@ func (f *steppedFile) ReadAt(p []byte, off int64) (read int, err error) {
 		if errors.Is(err, vfs.ErrNotResident) {
 			n, err = f.readFromDisk(step, off+int64(read))
 		}
-		if read += n; err != nil {
+		read += n
+		if err != nil {
 			return read, err
 		}
 	}
@@ -129,7 +130,8 @@ func (f *steppedFile) WriteAt(p []byte, off int64) (written int, err error) {
 	for step := range f.budget.Steps(p) {
 		at := off + int64(written)
 		n, err := f.File.WriteAt(step, at)
-		if written += n; err != nil || n < len(step) {
+		written += n
+		if err != nil || n < len(step) {
 			return written, err
 		}
 		if err := f.writeBack(at/diskStep*diskStep, (at+int64(n))/diskStep*diskStep); err != nil {
@@ -176,7 +178,8 @@ func (b *Budget) Load(region vfs.Region) error {
 // isResident reports whether a region is in the page cache. It probes in steps, because a probe may trigger read-ahead.
 func (b *Budget) isResident(region vfs.Region) bool {
 	for at := int64(0); at < region.Size(); at += loadStep {
-		if b.Yield(); !region.Slice(at, min(region.Size()-at, loadStep)).Resident() {
+		b.Yield()
+		if !region.Slice(at, min(region.Size()-at, loadStep)).Resident() {
 			return false
 		}
 	}

@@ -124,7 +124,8 @@ func TestEachDiskHasItsOwnTurns(t *testing.T) {
 			for _, name := range test.files {
 				readers.Go(func() { b.File(farFile{size: 1, takes: time.Millisecond, name: name}).ReadAt([]byte{0}, 0) })
 			}
-			if readers.Wait(); time.Since(began) != time.Duration(test.turns)*time.Millisecond {
+			readers.Wait()
+			if time.Since(began) != time.Duration(test.turns)*time.Millisecond {
 				t.Errorf("%s: the reads took %v, want %d ms", test.name, time.Since(began), test.turns)
 			}
 		})

@@ -27,7 +27,8 @@ func TestAClientIsToldAnAddressThatItCanReach(t *testing.T) {
 	} {
 		c.listener.Port = 9644
 		got := c.listener.For("b1", netip.MustParseAddr(here), netip.MustParseAddr(c.from))
-		if got.Problem, _, _ = strings.Cut(got.Problem, ": "); got != c.want {
+		got.Problem, _, _ = strings.Cut(got.Problem, ": ")
+		if got != c.want {
 			t.Errorf("%s: %+v, want %+v", name, got, c.want)
 		}
 	}

@@ -20,7 +20,8 @@ func Parse(text string) (Entry, error) {
 	if err != nil {
 		return Entry{}, err
 	}
-	if s.skip(); s.position < len(text) {
+	s.skip()
+	if s.position < len(text) {
 		return Entry{}, s.expected("the end, after one login module,")
 	}
 	return entry, nil
@@ -86,7 +87,8 @@ func (s *scanner) skip() {
 }
 
 func (s *scanner) take(sign byte) bool {
-	if s.skip(); s.position == len(s.text) || s.text[s.position] != sign {
+	s.skip()
+	if s.position == len(s.text) || s.text[s.position] != sign {
 		return false
 	}
 	s.position++

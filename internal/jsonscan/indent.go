@@ -10,7 +10,8 @@ func Indent(text []byte, limit int) []byte {
 	newLine := func() { out = append(append(out, '\n'), bytes.Repeat([]byte("  "), depth)...) }
 	for at := SkipSpace(text, 0); at < len(text) && len(out) <= limit; at = SkipSpace(text, at) {
 		c := text[at]
-		switch at++; c {
+		at++
+		switch c {
 		case '{', '[':
 			out = append(out, c)
 			if at = SkipSpace(text, at); text[at] == '}' || text[at] == ']' {

@@ -186,7 +186,8 @@ func SkipNumber(text []byte, at int) int {
 		at = SkipDigits(text, at+1)
 	}
 	if c := ByteAt(text, at); c == 'e' || c == 'E' {
-		if at++; ByteAt(text, at) == '+' || ByteAt(text, at) == '-' {
+		at++
+		if ByteAt(text, at) == '+' || ByteAt(text, at) == '-' {
 			at++
 		}
 		at = SkipDigits(text, at)

@@ -68,7 +68,8 @@ func decodeIdentity(data []byte, password, keyPassword string) (_ *tls.Certifica
 		key   any
 		chain [][]byte
 	)
-	if keyPassword = cmp.Or(keyPassword, password); isJKS(data) || !isPEM(data) {
+	keyPassword = cmp.Or(keyPassword, password)
+	if isJKS(data) || !isPEM(data) {
 		key, chain, err = firstKey(data, password, keyPassword)
 	} else if key, err = pemKey(data, keyPassword); err == nil {
 		chain, err = pemCertificates(data)
@@ -94,7 +95,8 @@ func firstKey(data []byte, password, keyPassword string) (key any, chain [][]byt
 		return nil, nil, errors.New("there is no private key: check that this is not the trust store")
 	}
 	first := slices.MinFunc(store.keys, func(a, b keyEntry) int { return cmp.Compare(a.alias, b.alias) })
-	if chain = first.others; first.own != nil {
+	chain = first.others
+	if first.own != nil {
 		chain = append([][]byte{first.own}, chain...)
 	}
 	der, err := first.decrypt(keyPassword)
@@ -165,7 +167,8 @@ func decodeTrusted(data []byte, password string) (trusted []*x509.Certificate, w
 	case len(encoded) == 0:
 		return nil, nil, errors.New("there is no certificate")
 	}
-	if trusted, warnings, err = parseCertificates(encoded); unmarked > 0 {
+	trusted, warnings, err = parseCertificates(encoded)
+	if unmarked > 0 {
 		warnings = append(warnings, "as in Kafka, certificates are not trusted "+advice)
 	}
 	return trusted, warnings, err

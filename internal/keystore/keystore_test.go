@@ -184,7 +184,8 @@ func TestHandshakesAreBoundedInAllAndForEachHost(t *testing.T) {
 					leave = append(leave, done)
 				}
 			}
-			if cancel(); len(leave) != min((host+1)*maxHandshakesOfHost, maxHandshakes) {
+			cancel()
+			if len(leave) != min((host+1)*maxHandshakesOfHost, maxHandshakes) {
 				t.Fatalf("%d places for %d hosts", len(leave), host+1)
 			}
 		}

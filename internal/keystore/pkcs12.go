@@ -105,7 +105,8 @@ func (m macData) verify(content []byte, password string) error {
 	}
 	for _, key := range keys {
 		mac := hmac.New(digest, key)
-		if mac.Write(content); hmac.Equal(mac.Sum(nil), m.Digest.Sum) {
+		mac.Write(content)
+		if hmac.Equal(mac.Sum(nil), m.Digest.Sum) {
 			return nil
 		}
 	}

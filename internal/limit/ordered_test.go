@@ -30,7 +30,8 @@ func TestOrderedKeepsTheOrderAndItsWindow(t *testing.T) {
 					time.Sleep(time.Duration(item) * time.Second)
 					return item, nil
 				}) {
-					if got = append(got, result); err != nil {
+					got = append(got, result)
+					if err != nil {
 						t.Error(err)
 					}
 				}

@@ -114,7 +114,8 @@ func (b *Budget) enter(user string) *Pool {
 func (b *Budget) leave(user string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.users[user].calls--; b.users[user].calls == 0 {
+	b.users[user].calls--
+	if b.users[user].calls == 0 {
 		delete(b.users, user)
 	}
 }

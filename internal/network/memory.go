@@ -152,7 +152,8 @@ func (h *host) listen(ctx context.Context, address string) (*listener, error) {
 func (m *Memory) freePort(host string) int {
 	for {
 		port := m.nextPort
-		if m.nextPort++; m.nextPort > lastPort {
+		m.nextPort++
+		if m.nextPort > lastPort {
 			m.nextPort = firstEphemeralPort
 		}
 		if m.listeners[endpoint{host, port}] == nil {

@@ -45,7 +45,8 @@ func CloseQuote(text string) string {
 		if escaped == "" {
 			return text
 		}
-		if rest = escaped[1:]; escaped[0] == 'Q' {
+		rest = escaped[1:]
+		if escaped[0] == 'Q' {
 			var closed bool
 			if _, rest, closed = strings.Cut(rest, `\E`); !closed {
 				return text + `\E`

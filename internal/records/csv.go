@@ -40,11 +40,13 @@ func AppendCSVText(dst, text []byte, raw bool) []byte {
 	if text == nil {
 		return dst
 	}
-	if dst = append(dst, '"'); !raw && isFormula(text) {
+	dst = append(dst, '"')
+	if !raw && isFormula(text) {
 		dst = append(dst, '\'')
 	}
 	for part := range bytes.SplitAfterSeq(text, []byte{'"'}) {
-		if dst = append(dst, part...); bytes.HasSuffix(part, []byte{'"'}) {
+		dst = append(dst, part...)
+		if bytes.HasSuffix(part, []byte{'"'}) {
 			dst = append(dst, '"')
 		}
 	}

@@ -69,7 +69,8 @@ func (ends EpochEnds) Trace(ctx context.Context, newest map[int32]int32,
 			}
 			start := epochs.Start{Epoch: kafka.LeaderEpoch(epoch), StartOffset: end.EndOffset}
 			traced[partition] = slices.Insert(later, 0, start)
-			if pending[partition] = int32(end.Epoch); !known || end.EndOffset == 0 || end.Epoch < 0 ||
+			pending[partition] = int32(end.Epoch)
+			if !known || end.EndOffset == 0 || end.Epoch < 0 ||
 				enough(partition, traced[partition]) {
 				delete(pending, partition)
 			}

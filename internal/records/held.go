@@ -28,7 +28,8 @@ type Held struct {
 
 // Add adds a partition with its last stable offset.
 func (h *Held) Add(topic string, partition int32, stable int64) {
-	if h.partitions++; h.partitions == 1 || topic < h.first.Topic ||
+	h.partitions++
+	if h.partitions == 1 || topic < h.first.Topic ||
 		topic == h.first.Topic && partition < h.first.Partition {
 		h.first, h.stable = kafka.TopicPartition{Topic: topic, Partition: partition}, stable
 	}

@@ -200,7 +200,8 @@ func TestNothingIsMisreadInSilence(t *testing.T) {
 					got.WriteString(string(record.Value) + ";")
 				}
 			}
-			if got.WriteString(err.Error()); !strings.HasPrefix(got.String(), test.want) {
+			got.WriteString(err.Error())
+			if !strings.HasPrefix(got.String(), test.want) {
 				t.Errorf("got %q, want %q", got.String(), test.want)
 			}
 		})

@@ -235,7 +235,8 @@ func (d *dumpRow) kcatRecord() (*kgo.Record, error) {
 	if err != nil {
 		return nil, err
 	}
-	if input.Value = d.payload; string(d.tsType) != `"unknown"` {
+	input.Value = d.payload
+	if string(d.tsType) != `"unknown"` {
 		input.Timestamp = d.ts
 	}
 	var flat []json.RawMessage // names and values in turn

@@ -80,7 +80,8 @@ func (e KeyEncoding) Parse(text []byte) (key []byte, err error) {
 	case KeyFloat, KeyDouble:
 		var number float64
 		number, err = strconv.ParseFloat(string(text), 8*e.width())
-		if bits = math.Float64bits(number); e == KeyFloat {
+		bits = math.Float64bits(number)
+		if e == KeyFloat {
 			bits = uint64(math.Float32bits(float32(number)))
 		}
 	default:

@@ -44,7 +44,8 @@ func (l *layoutInput) Next() (*kgo.Record, error) {
 	if err != nil {
 		return nil, fmt.Errorf("record %d does not match the layout: %w", l.read+1, err)
 	}
-	if l.read++; l.read == 1 && !l.exact && bytes.HasSuffix(record.Value, []byte("\r")) {
+	l.read++
+	if l.read == 1 && !l.exact && bytes.HasSuffix(record.Value, []byte("\r")) {
 		l.note(`the first value ends with a carriage return, which is sent: if it belongs to the line end, the layout is ` +
 			`to end with \r\n`)
 	}

@@ -24,7 +24,8 @@ type LeaderIndex struct {
 // ListOffset implements TimeIndex.
 func (l LeaderIndex) ListOffset(ctx context.Context, timestamp int64, query *skip.Query) (int64, skip.List, error) {
 	partition := kmsg.NewListOffsetsRequestTopicPartition()
-	if partition.Timestamp = timestamp; query != nil {
+	partition.Timestamp = timestamp
+	if query != nil {
 		brokerinfo.AskSkips(&partition, *query)
 	}
 	listed, err := l.ask(ctx, partition)

@@ -27,7 +27,8 @@ func (r OffsetRange) CountRecords(bounds PartitionBounds, scan Scan) (OffsetRang
 			continue
 		}
 		offset, err := findNewest(bounds.LogStart, bounds.End, side.Value, scan)
-		if side.Value = max(side.Value, bounds.End-offset); err != nil {
+		side.Value = max(side.Value, bounds.End-offset)
+		if err != nil {
 			return r, err
 		}
 	}
@@ -78,11 +79,13 @@ func readWindow(from, to int64, probe bool, scan Scan) (found int64, offsets []i
 			if record.Offset < from {
 				continue
 			}
-			if found++; probe {
+			found++
+			if probe {
 				offsets = append(offsets, record.Offset)
 			}
 		}
-		if reads++; probe && reads == probeReads {
+		reads++
+		if probe && reads == probeReads {
 			return errCrowded
 		}
 		return nil

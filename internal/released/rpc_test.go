@@ -43,7 +43,8 @@ func TestRPCFieldsHaveTheNamesThatTheirEncodingSends(t *testing.T) {
 		},
 	} {
 		w := wireFields{encoding: encoding, fields: map[string]string{}}
-		if w.add("", reflect.TypeFor[message]()); !maps.Equal(w.fields, want) {
+		w.add("", reflect.TypeFor[message]())
+		if !maps.Equal(w.fields, want) {
 			t.Errorf("encoding %d has the fields\n%v, want\n%v", encoding, w.fields, want)
 		}
 	}

@@ -29,7 +29,8 @@ func FirstKeptMarker(ctx context.Context, leader kmsg.Requestor, topic string, p
 	if err != nil {
 		return below, below, err
 	}
-	if marker = below; found.Offset >= 0 && !isFuture(found.Timestamp) {
+	marker = below
+	if found.Offset >= 0 && !isFuture(found.Timestamp) {
 		marker = min(found.Offset, below)
 	}
 	retained, known := brokerinfo.RetainedFromIn(found)

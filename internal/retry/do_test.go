@@ -38,7 +38,8 @@ func TestDoRepeatsAsItsPolicySays(t *testing.T) {
 			began := time.Now()
 			err := Do(ctx, c.policy, func() error {
 				starts = append(starts, int(time.Since(began)/s))
-				if time.Sleep(c.takes); len(starts) <= len(c.results) {
+				time.Sleep(c.takes)
+				if len(starts) <= len(c.results) {
 					return c.results[len(starts)-1]
 				}
 				return busy

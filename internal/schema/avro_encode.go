@@ -112,7 +112,8 @@ func (t *avroTypes) encode(dst, text []byte, inBase64 bool) ([]byte, error) {
 func (e *avroEncoding) long(n int) { e.out = binary.AppendVarint(e.out, int64(n)) }
 
 func (e *avroEncoding) value(node *avro.SchemaNode, namespace string, value any) *mismatchError {
-	if e.steps--; e.steps < 0 || e.depth > maxAvroDepth {
+	e.steps--
+	if e.steps < 0 || e.depth > maxAvroDepth {
 		e.steps = -1
 		return &mismatchError{}
 	}
@@ -212,7 +213,8 @@ func (e *avroEncoding) entries(values *avro.SchemaNode, namespace string, value 
 	if !isObject {
 		return expected("an object", value)
 	}
-	if e.steps -= int64(len(object)); len(object) > 0 {
+	e.steps -= int64(len(object))
+	if len(object) > 0 {
 		e.long(len(object))
 	}
 	for _, key := range slices.Sorted(maps.Keys(object)) {

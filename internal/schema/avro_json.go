@@ -257,7 +257,8 @@ func (c *avroConversion) branch(node *avro.SchemaNode, namespace string, depth i
 		c.write("string", tag)
 		c.json = append(c.json, ':')
 	}
-	if c.value(node, namespace, depth); tagged {
+	c.value(node, namespace, depth)
+	if tagged {
 		c.json = append(c.json, '}')
 	}
 }
@@ -344,7 +345,8 @@ func (c *avroConversion) bytes(node *avro.SchemaNode, data []byte) {
 func (c *avroConversion) splitBigDecimal(data []byte) (unscaled []byte, scale int64) {
 	inner := avroConversion{rest: data}
 	unscaled = inner.take(inner.long())
-	if scale = inner.long(); inner.err != nil || len(inner.rest) > 0 {
+	scale = inner.long()
+	if inner.err != nil || len(inner.rest) > 0 {
 		c.fail(errAvroCutOff)
 	}
 	return unscaled, scale

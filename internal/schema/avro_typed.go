@@ -50,10 +50,12 @@ func (c *avroConversion) typedRecord(plan *avroPlan, depth int) {
 	first := len(c.json)
 	for i := 0; i < len(plan.members) && c.err == nil; i++ {
 		member, before, rest := &plan.members[i], len(c.json), c.rest
-		if c.json = append(separate(c.json, before-first), member.label...); member.added {
+		c.json = append(separate(c.json, before-first), member.label...)
+		if member.added {
 			c.rest = member.value
 		}
-		if c.typed(member.plan(), depth); member.added {
+		c.typed(member.plan(), depth)
+		if member.added {
 			c.rest = rest
 		}
 		if member.label == nil { // what is discarded counts too, so that the limit still bounds the time
@@ -121,7 +123,8 @@ func (c *avroConversion) typedBytes(plan *avroPlan, data []byte) {
 		c.write("string", string(data))
 	default:
 		quote := len(c.json)
-		if c.write("bytes", data); c.err == nil {
+		c.write("bytes", data)
+		if c.err == nil {
 			c.json = slices.Insert(c.json, quote+1, markByte, byte(MarkLatin1))
 		}
 	}

@@ -159,7 +159,8 @@ func (v *avroView) members(written, newest avroPlace) (members []avroMember) {
 		field := &written.Fields[i]
 		from, member := written.at(&field.Type), avroMember{name: field.Name, former: field.Aliases}
 		if reader == nil {
-			if member.plan = v.planFor(from, from); taken[field.Name] {
+			member.plan = v.planFor(from, from)
+			if taken[field.Name] {
 				member.name, member.former = "", nil // its name now belongs to another field
 			}
 		} else {

@@ -307,7 +307,8 @@ func (c *Client) Subjects(ctx context.Context, id ID) (subjects []string, err er
 		if err != nil || len(numbers) == 0 {
 			return nil, err
 		}
-		if id = (ID{Number: numbers[0].ID}); len(numbers) > 1 || strings.Trim(numbers[0].Context, ".") != "" {
+		id = (ID{Number: numbers[0].ID})
+		if len(numbers) > 1 || strings.Trim(numbers[0].Context, ".") != "" {
 			query += "&subject=" + url.QueryEscape(subjectname.ContextPrefix(numbers[0].Context))
 		}
 	}

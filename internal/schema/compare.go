@@ -58,8 +58,10 @@ func (c *Comparison) check(ctx context.Context, field string, data, header []byt
 	if err != nil {
 		return err
 	}
-	if c.passed[frame.ID] = true; !known {
-		if *unknown++; *unknown == maxUnknownIDs && c.source != nil {
+	c.passed[frame.ID] = true
+	if !known {
+		*unknown++
+		if *unknown == maxUnknownIDs && c.source != nil {
 			c.Note(fmt.Sprintf("the %s have %d unknown schema ids, so they count as binary data and are not checked further",
 				field, maxUnknownIDs))
 		}

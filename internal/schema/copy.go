@@ -163,7 +163,8 @@ func (c *Copier) find(ctx context.Context, route Route, record *kgo.Record, head
 func (c *Copier) resolve(ctx context.Context, used usedID) (*copiedID, error) {
 	source := c.from(used.Route)
 	if _, err := source.Schema(ctx, used.id); errors.Is(err, ErrNotFound) {
-		if c.unknown++; c.KeepUnknown && c.unknown < maxUnknownIDs {
+		c.unknown++
+		if c.KeepUnknown && c.unknown < maxUnknownIDs {
 			return &copiedID{}, nil
 		}
 		return nil, fmt.Errorf("the source's registry does not have it, so %w", ErrDoubtfulID)

@@ -231,7 +231,8 @@ func (c *Copier) Pending() (texts []string) {
 	var subjects []string
 	counts := map[string]int{}
 	for _, e := range c.pending {
-		if counts[e.Subject]++; counts[e.Subject] == 1 {
+		counts[e.Subject]++
+		if counts[e.Subject] == 1 {
 			subjects = append(subjects, e.Subject)
 		}
 	}

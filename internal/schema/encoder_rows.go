@@ -50,7 +50,8 @@ func (e *Encoder) EncodeRow(row []byte, d Dialect) ([]byte, error) {
 	if tree, err = decodeBinary(d.Binary, tree, root); err != nil {
 		return nil, err
 	}
-	if tree = f.fit(root, tree); f.changed || d.Binary != nil {
+	tree = f.fit(root, tree)
+	if f.changed || d.Binary != nil {
 		row = []byte(jsontree.Print(tree))
 	}
 	return e.encodeTree(row, d)
@@ -94,7 +95,8 @@ func (e *Encoder) EncodeText(text []byte, d Dialect) ([]byte, error) {
 	if wanted.form == FormText || wanted.form != FormObject && !jsonscan.Valid(text) {
 		text = []byte(jsontree.Print(string(text)))
 	}
-	if d.Spare = nil; wraps {
+	d.Spare = nil
+	if wraps {
 		text = fmt.Appendf(nil, "{%s:%s}", jsontree.Print(root.names[0]), text)
 		d.Binary = &Binary{Each: d.Binary}
 	}

@@ -312,7 +312,8 @@ func checkView(t *testing.T, writer, newest *format.Schema, frame Frame, want an
 			continue
 		}
 		unquoted := func(value any) string { return strings.ReplaceAll(jsonOf(value), `"`, "") }
-		if claims++; unquoted(got[name]) != unquoted(written[name]) {
+		claims++
+		if unquoted(got[name]) != unquoted(written[name]) {
 			t.Fatalf("writer %s\nnewest %s\n%s is %v, but was written as %v", writer.Text(), newest.Text(), name, got[name], written[name])
 		}
 	}

@@ -216,7 +216,8 @@ func (s *savedSchemas) amongVersions(id ID) (savedID, error) {
 func (s *savedSchemas) fetch(ctx context.Context, id ID) (saved savedID, _ error) {
 	stored, err := s.live.Schema(ctx, id)
 	if errors.Is(err, ErrNotFound) {
-		if s.misses++; s.misses > maxFixedMisses {
+		s.misses++
+		if s.misses > maxFixedMisses {
 			return saved, fmt.Errorf("%w: the values have more than %d ids that the registry lacks", ErrCannotFix,
 				maxFixedMisses)
 		}

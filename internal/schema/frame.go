@@ -131,7 +131,8 @@ func readIndexes(dst []int, data []byte) (indexes []int, rest []byte, err error)
 	if size <= 0 || count < 0 || count > maxNesting {
 		return nil, nil, errMessageIndex
 	}
-	if data = data[size:]; count == 0 { // a count of 0 is shorthand for the first message
+	data = data[size:]
+	if count == 0 { // a count of 0 is shorthand for the first message
 		return append(dst, 0), data, nil
 	}
 	for range count {

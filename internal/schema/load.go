@@ -54,7 +54,8 @@ func appendReferences(ctx context.Context, dst []format.Reference, source Versio
 		if seen[key] {
 			continue
 		}
-		if seen[key] = true; len(seen) > format.MaxReferences {
+		seen[key] = true
+		if len(seen) > format.MaxReferences {
 			return nil, fmt.Errorf("it has more than %d references", format.MaxReferences)
 		}
 		found, err := source.Version(ctx, reference.Subject, reference.Version)

@@ -103,7 +103,8 @@ func (r *Registry) lookUpView(ctx context.Context, key schemaKey, writer loadedS
 		newest = writer
 	}
 	known := typedSchema(writer.parsed, newest.parsed, err)
-	if known.size = newest.size; newest.parsed != writer.parsed {
+	known.size = newest.size
+	if newest.parsed != writer.parsed {
 		known.subject = newest.Subject
 	}
 	return known, nil

@@ -114,7 +114,8 @@ func namesIn(at protopath.Values) (size int64) {
 		fields := value.Descriptor().Fields()
 		for i := range fields.Len() {
 			field := fields.Get(i)
-			if size++; !field.HasPresence() || value.Has(field) {
+			size++
+			if !field.HasPresence() || value.Has(field) {
 				size += int64(len(field.Name()) + len(`"":0`))
 			}
 			if field.Enum() != nil && !field.HasPresence() && !field.IsList() && !value.Has(field) {

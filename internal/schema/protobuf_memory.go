@@ -33,7 +33,8 @@ func (m *protobufMeter) fits(message protoreflect.MessageDescriptor, data []byte
 		if size < 0 {
 			break
 		}
-		if value, data = value[:size], value[size:]; encoding == protowire.BytesType {
+		value, data = value[:size], value[size:]
+		if encoding == protowire.BytesType {
 			value, _ = protowire.ConsumeBytes(value)
 		}
 		m.left -= fieldMemory

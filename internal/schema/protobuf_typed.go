@@ -38,7 +38,8 @@ func (t *typedProtobuf) message(message protoreflect.Message, newest protoreflec
 		t.single(field, field, message.Get(field))
 	default:
 		var text []byte
-		if text, t.err = t.wellKnown.Marshal(message.Interface()); kind.Name() == "Duration" {
+		text, t.err = t.wellKnown.Marshal(message.Interface())
+		if kind.Name() == "Duration" {
 			text = appendMarked(nil, MarkDuration, bytes.Trim(text, `"`))
 		}
 		t.json = append(t.json, text...)
@@ -74,7 +75,8 @@ func (t *typedProtobuf) members(message protoreflect.Message, plan *protobufPlan
 				newest = written
 			}
 		}
-		if t.json = separate(t.json, i); written != nil && from.Has(written) {
+		t.json = separate(t.json, i)
+		if written != nil && from.Has(written) {
 			t.json = append(t.json, member.set...)
 			t.field(written, newest, from.Get(written))
 		} else {

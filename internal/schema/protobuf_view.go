@@ -83,7 +83,8 @@ func (v *protobufView) plan(pair protobufPair) *protobufPlan {
 		if at, kept := places[field.Number()]; kept {
 			member := &plan.members[at]
 			member.written, member.retyped = field, isRetyped(field, member.newest)
-			if member.reshaped = !member.retyped && field.IsList() != member.newest.IsList(); !taken[field.Name()] {
+			member.reshaped = !member.retyped && field.IsList() != member.newest.IsList()
+			if !taken[field.Name()] {
 				member.former = []string{string(field.Name())}
 			}
 		} else if !taken[field.Name()] {

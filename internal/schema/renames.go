@@ -270,7 +270,8 @@ func (t *avroTypes) fieldsOfUnion(branches []avro.SchemaNode, namespace, name st
 	records := 0
 	for i := range branches {
 		node, first := t.resolve(&branches[i], namespace), len(fields)
-		if fields = append(fields, t.fieldsOf(node, namespace)(name)...); node.Type == "record" || node.Type == "error" {
+		fields = append(fields, t.fieldsOf(node, namespace)(name)...)
+		if node.Type == "record" || node.Type == "error" {
 			for records++; first < len(fields); first++ {
 				fields[first].tag = fullName(node)
 			}

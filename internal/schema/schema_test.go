@@ -143,7 +143,8 @@ func TestARegistryThatHangsCostsOneWaitAndKnownSchemasGoOn(t *testing.T) {
 			t.Errorf("after %s and %d requests", time.Since(began), fake.requests.Load())
 		}
 		fake.down.Store(false)
-		if time.Sleep(cacheTTL + time.Second); !decodes(framed(6, "")) {
+		time.Sleep(cacheTTL + time.Second)
+		if !decodes(framed(6, "")) {
 			t.Error("the registry is not asked again")
 		}
 	})

@@ -16,7 +16,8 @@ import (
 // Writer names what an id means in this registry, as ID/FINGERPRINT. Indexes store the name, so that a reader can tell
 // whether it would decode with the same schema. With an error, the fingerprint is empty. Nothing is cached.
 func (r *Registry) Writer(ctx context.Context, id ID) (name string, _ error) {
-	if name = id.String() + "/"; id.Global {
+	name = id.String() + "/"
+	if id.Global {
 		name = globalPrefix + name
 	}
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)

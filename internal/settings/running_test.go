@@ -37,7 +37,8 @@ func TestAChangeLeavesTheBrokerReachable(t *testing.T) {
 		for name, value := range test.before {
 			after[name] = value
 		}
-		if after[test.set] = test.value; test.value == "" {
+		after[test.set] = test.value
+		if test.value == "" {
 			delete(after, test.set)
 		}
 		err := CheckBrokerEffect(test.set, test.value != "", BrokerLayers{Dynamic: test.before}.Lookup,

@@ -235,7 +235,8 @@ func TestExactlyTheTopicSettingsOfTheTableAreResolved(t *testing.T) {
 		got, err := ResolveTopic(map[string]string{setting.Name: value}, NoBroker)
 		table := map[string]string{ExportTable: "a.b"}
 		before := ExportOf(table)
-		if table[setting.Name] = value; err != nil || got == defaults && ExportOf(table) == before &&
+		table[setting.Name] = value
+		if err != nil || got == defaults && ExportOf(table) == before &&
 			!Relocates(table) && LocationsOf(table) == nil {
 			t.Errorf("%s=%s changes nothing, error %v", setting.Name, value, err)
 		}

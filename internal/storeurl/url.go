@@ -74,7 +74,8 @@ func Stored(text string) string {
 func Parse(text string) (URL, error) {
 	parsed, err := url.Parse(text)
 	if err != nil {
-		if err = errors.Unwrap(err); strings.Contains(text, "@") { // the error would quote a part of a password
+		err = errors.Unwrap(err)
+		if strings.Contains(text, "@") { // the error would quote a part of a password
 			err = errors.New("it must not contain credentials")
 		}
 		return URL{}, fmt.Errorf("invalid object store URL (%w); use one of %s", err, Forms())

@@ -111,7 +111,8 @@ func appendDated(dst, text []byte) ([]byte, Traits) {
 	}
 	if len(text) >= seconds && len(text) <= longest && (text[date] == 'T' || text[date] == ' ') && text[16] == ':' {
 		stamp := append(dst, text...) //nolint:gocritic // scratch space
-		if stamp[len(dst)+date] = 'T'; !bytes.ContainsAny(text[seconds:], "Z+-") {
+		stamp[len(dst)+date] = 'T'
+		if !bytes.ContainsAny(text[seconds:], "Z+-") {
 			stamp = append(stamp, 'Z')
 		}
 		var moment time.Time
@@ -194,7 +195,8 @@ func appendUnescaped(dst, text []byte) []byte {
 	const escapes, meanings = `"\/bfnrt`, "\"\\/\b\f\n\r\t"
 	for {
 		plain, rest, found := bytes.Cut(text, []byte(`\`))
-		if dst = append(dst, plain...); !found {
+		dst = append(dst, plain...)
+		if !found {
 			return dst
 		}
 		if rest[0] != 'u' {

@@ -111,14 +111,16 @@ func (r *Reader) Read(key, value []byte, headers iter.Seq2[[]byte, []byte]) (*Re
 		headers(r.visit)
 	}
 	_, framed := schema.Unframe(key, nil)
-	if result.KeyHasSchema = framed || result.KeyHasSchema && key != nil; len(r.fields) == 0 || value == nil {
+	result.KeyHasSchema = framed || result.KeyHasSchema && key != nil
+	if len(r.fields) == 0 || value == nil {
 		return result, nil
 	}
 	text, err := r.written(value)
 	if err != nil && Inconclusive(err) {
 		return nil, err
 	}
-	if result.Undecodable = err; err == nil && !r.readFields(bytes.TrimSpace(text)) {
+	result.Undecodable = err
+	if err == nil && !r.readFields(bytes.TrimSpace(text)) {
 		result.Undecodable = ErrNotJSON
 	}
 	return result, nil
@@ -202,7 +204,8 @@ func (r *Reader) walk(term int, path []string, text []byte) {
 				at = end - 1
 			}
 		}
-		if r.result.Kinds[term] |= List; r.kind == schema.Avro && isWrittenTime(text) {
+		r.result.Kinds[term] |= List
+		if r.kind == schema.Avro && isWrittenTime(text) {
 			r.result.Kinds[term] = kinds | Text
 		}
 	case len(path) == 0:

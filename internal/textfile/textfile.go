@@ -40,7 +40,8 @@ func Valid(text []byte) bool { return utf8.Valid(text) && bytes.IndexByte(text, 
 func Check(text []byte) error {
 	number := 0
 	for line := range bytes.Lines(text) {
-		if number++; !Valid(line) {
+		number++
+		if !Valid(line) {
 			return fmt.Errorf("line %d is %w", number, ErrNotUTF8)
 		}
 	}

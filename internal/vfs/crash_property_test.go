@@ -107,7 +107,8 @@ func (c *crashMachine) Create(t *rapid.T) {
 		c.check(t, c.mem.Remove(path.Join(dir, name)))
 		c.folders[dir].change(func(entries map[string]*modelFile) { delete(entries, name) })
 	}
-	if c.nextID++; c.nextID == 0 {
+	c.nextID++
+	if c.nextID == 0 {
 		t.Skip("out of ids")
 	}
 	model := &modelFile{id: c.nextID, data: []byte{c.nextID}}

@@ -20,7 +20,8 @@ func TestAWatchedFileSystemShowsASyncThatHangs(t *testing.T) {
 		synced := make(chan error)
 		go func() { synced <- file.SyncData() }()
 		synctest.Wait()
-		if watch.Sample(); watch.Sample() == 0 {
+		watch.Sample()
+		if watch.Sample() == 0 {
 			t.Error("the sync is not seen")
 		}
 		if err := <-synced; err != nil || watch.Sample() != 0 {

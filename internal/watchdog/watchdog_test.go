@@ -38,7 +38,8 @@ func TestACancellationIsNoTimeout(t *testing.T) {
 	ctx, cancel := WithTimeout(parent, time.Hour)
 	defer cancel()
 	cancelParent()
-	if <-ctx.Done(); ctx.Err() != context.Canceled {
+	<-ctx.Done()
+	if ctx.Err() != context.Canceled {
 		t.Error(ctx.Err())
 	}
 }
@@ -52,7 +53,8 @@ func TestPollReportsOnlyWhatAdvances(t *testing.T) {
 		time.Sleep(time.Hour)
 		early := ctx.Err()
 		stuck.Store(true)
-		if time.Sleep(2 * time.Minute); early != nil || ctx.Err() == nil {
+		time.Sleep(2 * time.Minute)
+		if early != nil || ctx.Err() == nil {
 			t.Errorf("while it advanced: %v; afterwards: %v", early, ctx.Err())
 		}
 	})

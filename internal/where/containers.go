@@ -128,7 +128,8 @@ func (e *Evaluator) lookUp(all container, key ref.Val) (found ref.Val) {
 // index is FROM[KEY] and FROM.KEY.
 func (e *Evaluator) index(at place, use *usage, from, key ref.Val) ref.Val {
 	all, isContainer := from.(container)
-	if use.tried = true; !isContainer || from.Type() == types.ListType && !isNumber(key) {
+	use.tried = true
+	if !isContainer || from.Type() == types.ListType && !isNumber(key) {
 		return e.mistyped(at, from, nil)
 	}
 	if !isName(key) {
@@ -208,7 +209,8 @@ func (e *Evaluator) hashed(all container) func(ref.Val, container) ref.Val {
 		if key == nil || item.Type() == types.DurationType || !e.spend(0, valueBytes) { // a duration has many spellings
 			return e.in
 		}
-		if keys[key] = true; item.Type() == types.StringType { // bytes equal its spelling, even if it is a time
+		keys[key] = true
+		if item.Type() == types.StringType { // bytes equal its spelling, even if it is a time
 			keys[item] = true
 		}
 		if duration, isDuration := e.asTypeOf(item, types.Duration{}).(types.Duration); isDuration {
@@ -233,7 +235,8 @@ func (e *Evaluator) hashed(all container) func(ref.Val, container) ref.Val {
 		form := e.shapeOf(value, compared)
 		result, known := misses[form]
 		if !known {
-			if result = e.in(value, all); e.fatal == nil && len(misses) < maxShapes {
+			result = e.in(value, all)
+			if e.fatal == nil && len(misses) < maxShapes {
 				misses[form] = result
 			}
 		}

@@ -159,7 +159,8 @@ func (e *Evaluator) countFault() error {
 		count, first = &e.counts.Undecodable, &e.first[1]
 	}
 	err := &RecordError{e.record.Topic, e.record.Partition, e.record.Offset, e.fault}
-	if *count++; *first == nil {
+	*count++
+	if *first == nil {
 		*first = err
 	}
 	if e.strict {

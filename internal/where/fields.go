@@ -129,7 +129,8 @@ func plainField(value ref.Val) Field {
 		headers := map[string]any{}
 		for names := value.Iterator(); names.HasNext() == types.True; {
 			name := names.Next()
-			if headers[fmt.Sprint(name)] = nil; value.Get(name) != types.NullValue {
+			headers[fmt.Sprint(name)] = nil
+			if value.Get(name) != types.NullValue {
 				headers[fmt.Sprint(name)] = value.Get(name).Value()
 			}
 		}

@@ -48,7 +48,8 @@ func TestFiltersOverTheFlightsGiveTheCountsOfDuckDB(t *testing.T) {
 		e, count := compiled(t, expression, Options{}), 0
 		for _, record := range all {
 			matches, err := e.Match(record)
-			if must(t, err); matches {
+			must(t, err)
+			if matches {
 				count++
 			}
 		}

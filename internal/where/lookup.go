@@ -205,7 +205,8 @@ func canonical(constant ref.Val) (values [][]byte, traits terms.Traits) {
 		}
 		traits = terms.Number | terms.Inexact
 	case types.String:
-		if traits = terms.Text; strings.ContainsRune(string(constant), utf8.RuneError) { // it can stand for any bytes
+		traits = terms.Text
+		if strings.ContainsRune(string(constant), utf8.RuneError) { // it can stand for any bytes
 			return nil, 0
 		}
 		if isTimeOfDay(constant) { // it has many spellings

@@ -65,7 +65,8 @@ func (c *compiler) macro(expr ast.Expr) code {
 	c.variables = c.variables[:len(c.variables)-1]
 	l.condition, l.result, l.steps = body[0].eval, l.get, 1+c.nodes-before
 	if name == operators.Map {
-		if l.result = body[len(body)-1].eval; len(body) == 1 {
+		l.result = body[len(body)-1].eval
+		if len(body) == 1 {
 			l.condition = constant(types.True).eval
 		}
 	}

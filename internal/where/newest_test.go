@@ -43,7 +43,8 @@ func (h *evolution) Versions(_ context.Context, subject string) (versions []int,
 
 func (h *evolution) Version(_ context.Context, _ string, version int) (schema.Stored, error) {
 	if version == schema.Latest {
-		if version = len(h.stored); h.deleted {
+		version = len(h.stored)
+		if h.deleted {
 			return schema.Stored{}, schema.ErrNotFound
 		}
 	}

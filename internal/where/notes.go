@@ -97,7 +97,8 @@ func (e *Evaluator) historyOf(at topicPartition, tally *Tally) *history {
 		for _, w := range e.watched {
 			e.current.fields = append(e.current.fields, presence{text: w.text})
 		}
-		if e.histories[at] = e.current; tally != nil {
+		e.histories[at] = e.current
+		if tally != nil {
 			tally.mu.Lock()
 			defer tally.mu.Unlock()
 			tally.histories = append(tally.histories, e.current)

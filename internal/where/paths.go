@@ -121,7 +121,8 @@ func (e *Evaluator) headers() ref.Val {
 		if !e.spend(1, 2*valueBytes) {
 			return e.missing
 		}
-		if all[types.String(header.Key)] = types.NullValue; header.Value != nil {
+		all[types.String(header.Key)] = types.NullValue
+		if header.Value != nil {
 			all[types.String(header.Key)] = e.text(header.Value)
 		}
 	}
@@ -268,7 +269,8 @@ func (e *Evaluator) load(d *document) {
 		return
 	}
 	d.loaded, d.stored, d.raw, d.parsed, d.err = e.number, e.record.Value, nil, nil, nil
-	if d.marked, d.unresolved = false, nil; d == &e.key {
+	d.marked, d.unresolved = false, nil
+	if d == &e.key {
 		d.stored = e.record.Key
 	}
 	frame, framed := schema.Unframe(d.stored, schema.Header(e.record, d.header))
@@ -276,13 +278,16 @@ func (e *Evaluator) load(d *document) {
 		framed = false
 	}
 	text := d.stored
-	if d.framed = framed || d == &e.key && e.options.NumericKeys; framed {
+	d.framed = framed || d == &e.key && e.options.NumericKeys
+	if framed {
 		text, d.err = e.decode(d, frame)
 	}
-	if d.raw = bytes.TrimSpace(text); e.scan(&d.node) || d.stored == nil {
+	d.raw = bytes.TrimSpace(text)
+	if e.scan(&d.node) || d.stored == nil {
 		return
 	}
-	if d.raw = nil; d.err == nil {
+	d.raw = nil
+	if d.err == nil {
 		d.err = d.notJSON
 	}
 	e.scan(&d.node) // forgets the children that came before the error
@@ -297,7 +302,8 @@ func (e *Evaluator) decode(d *document, frame schema.Frame) ([]byte, error) {
 		decoded, err = e.options.Decode(e.record.Topic, other)
 	}
 	if err == nil {
-		if d.marked = decoded.Marked; decoded.Unresolved != nil {
+		d.marked = decoded.Marked
+		if decoded.Unresolved != nil {
 			d.unresolved = undecodableError{unresolvedError{name, decoded.Unresolved}}
 		}
 		e.spend(0, int64(len(decoded.JSON)))

@@ -91,7 +91,8 @@ func (c *compiler) fieldOfItem(from, key term, use *usage, tested bool, general 
 			return general()
 		}
 		found := c.find(member) != nil
-		if use.tried, use.seen = true, use.seen || found; found && tested && member.unset {
+		use.tried, use.seen = true, use.seen || found
+		if found && tested && member.unset {
 			return types.NullValue
 		}
 		return c.valueAt(member)

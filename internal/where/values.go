@@ -83,7 +83,8 @@ func (p *jsonParser) object() ref.Val {
 		mark, name, former := p.of.cutName(p.leaf())
 		p.at = jsonscan.SkipSpace(p.raw, jsonscan.SkipSpace(p.raw, p.at)+1)
 		key, value := p.text(name), p.value()
-		if fields[key] = value; mark == 0 {
+		fields[key] = value
+		if mark == 0 {
 			continue
 		}
 		if marked == nil {

@@ -57,7 +57,8 @@ func TestManySavedOffsetsAreSplit(t *testing.T) {
 			t.Errorf("a command has %d bytes", size)
 		}
 		for _, group := range cmd.Groups {
-			if names, offsets = append(names, group.Name), append(offsets, group.Offsets...); group.Name == "large" && len(group.Offsets) == 0 {
+			names, offsets = append(names, group.Name), append(offsets, group.Offsets...)
+			if group.Name == "large" && len(group.Offsets) == 0 {
 				t.Error("a command forgets the large group")
 			}
 		}

@@ -114,7 +114,8 @@ type ConfirmTable struct {
 func (ConfirmTable) Type() Type { return TypeConfirmTable }
 
 func (c ConfirmTable) appendBody(dst []byte) []byte {
-	if dst = binary.AppendVarint(AppendString(append(dst, c.ID[:]...), c.Table), c.Rows); len(c.Unreached) == 0 {
+	dst = binary.AppendVarint(AppendString(append(dst, c.ID[:]...), c.Table), c.Rows)
+	if len(c.Unreached) == 0 {
 		return dst
 	}
 	return AppendList(dst, c.Unreached, AppendString)

@@ -78,7 +78,8 @@ func (FollowLink) Type() Type { return TypeFollowLink }
 func (RaiseLeaderEpochs) Type() Type { return TypeRaiseLeaderEpochs }
 
 func (c ChangeLink) appendBody(dst []byte) []byte {
-	if dst = AppendBool(dst, c.Link != nil); c.Link != nil {
+	dst = AppendBool(dst, c.Link != nil)
+	if c.Link != nil {
 		dst = AppendLink(dst, c.Link)
 	}
 	return AppendList(AppendBool(dst, c.Delete), c.Topics, func(dst []byte, t LinkChange) []byte {
@@ -168,7 +169,8 @@ func (c *Cursor) Link() *image.Link {
 
 // AppendTopicLink appends a topic's link state. l may be nil.
 func AppendTopicLink(dst []byte, l *image.TopicLink) []byte {
-	if dst = AppendBool(dst, l != nil); l == nil {
+	dst = AppendBool(dst, l != nil)
+	if l == nil {
 		return dst
 	}
 	dst = append(AppendString(AppendString(dst, l.Name), l.SourceCluster), l.SourceID[:]...)

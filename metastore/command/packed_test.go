@@ -30,7 +30,8 @@ func TestPackedItemsHaveVersion2(t *testing.T) {
 	}
 	for _, size := range []int64{50, 1050} {
 		wrong := entry
-		if wrong.ObjectBytes = size; wrong.Validate() == nil {
+		wrong.ObjectBytes = size
+		if wrong.Validate() == nil {
 			t.Errorf("a packed object of %d bytes is accepted", size)
 		}
 	}

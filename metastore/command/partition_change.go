@@ -125,7 +125,8 @@ func AppendWitnesses(dst []byte, witnesses, restarted []kafka.BrokerID) []byte {
 func (c *Cursor) Witnesses() (witnesses, restarted []kafka.BrokerID) {
 	seen := map[kafka.BrokerID]int{}
 	for _, id := range c.Brokers() {
-		switch seen[id]++; seen[id] {
+		seen[id]++
+		switch seen[id] {
 		case 1:
 			witnesses = append(witnesses, id)
 		case 2:

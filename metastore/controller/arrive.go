@@ -68,7 +68,8 @@ func (s *situation) rest(p *image.Partition, gone []kafka.BrokerID) *image.Parti
 		next.Directories = append(next.Directories, p.Directory(id))
 	}
 	next.MinISR = min(p.MinISR, int32(len(next.Replicas)))
-	if next.Eligible = eligible(&next, next.ISR); next.Minimum() < p.Minimum() {
+	next.Eligible = eligible(&next, next.ISR)
+	if next.Minimum() < p.Minimum() {
 		next.Eligible = nil // a lower minimum invalidates the eligible replicas; see Minimums
 	}
 	if slices.Contains(gone, p.Leader) {

@@ -23,7 +23,8 @@ func TestBrokers(t *testing.T) {
 		p.sessions = NewSessions(p.img, controllerID, 9000, 0, kafka.NoBroker, 0)
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
 			p.t, p.d, p.out = t, d, &strings.Builder{}
-			if p.step(); d.Cmd != "place" && d.Cmd != "assign" {
+			p.step()
+			if d.Cmd != "place" && d.Cmd != "assign" {
 				p.print()
 			}
 			return p.out.String()

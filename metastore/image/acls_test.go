@@ -46,14 +46,16 @@ func TestTheIndexOfACLsAgreesWithASet(t *testing.T) {
 	}
 	for step := range 2000 {
 		acl, before, adds := someACL(random), img, step%1000 < 200 || random.IntN(20) == 0
-		if img = before.WithACLChanges([]access.ACL{acl}, nil); adds {
+		img = before.WithACLChanges([]access.ACL{acl}, nil)
+		if adds {
 			img = before.WithACL(acl)
 		}
 		expect("the image before", before.ACLs(), nil)
 		if same := img.ACLVersion() == before.ACLVersion(); same != (set[acl] == adds) {
 			t.Fatalf("step %d: the version stays: %t", step, same)
 		}
-		if set[acl] = true; !adds {
+		set[acl] = true
+		if !adds {
 			delete(set, acl)
 		}
 		filter := access.Filter{

@@ -29,7 +29,8 @@ func TestAHashTrieAgreesWithAMap(t *testing.T) {
 		for i, n := range random.Perm(keys) {
 			key := fmt.Sprint(n)
 			set[key] = fmt.Sprint(n, kept)
-			if trie = trie.put(key, set[key], i < kept); i >= kept {
+			trie = trie.put(key, set[key], i < kept)
+			if i >= kept {
 				delete(set, key)
 			}
 		}

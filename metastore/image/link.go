@@ -119,7 +119,8 @@ func (l *TopicLink) Unsealed() *TopicLink {
 		return nil
 	}
 	next := *l
-	if next.Cuts = slices.Clone(l.Cuts); l.State == LinkSealed {
+	next.Cuts = slices.Clone(l.Cuts)
+	if l.State == LinkSealed {
 		next.State, next.Before = l.Before, LinkNone
 	}
 	return &next

@@ -84,7 +84,8 @@ func (n *Node) uncount(conn net.Conn) *contact {
 		return nil
 	}
 	delete(n.incoming, conn)
-	if c.open--; c.open == 0 {
+	c.open--
+	if c.open == 0 {
 		close(n.disconnected)
 		n.disconnected = make(chan struct{})
 	}

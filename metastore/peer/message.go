@@ -130,7 +130,8 @@ func (f *fieldCodec) message(message any) {
 
 func (f *fieldCodec) header(h *raft.RPCHeader) {
 	version := uint64(h.ProtocolVersion)
-	if f.numbers(&version); !f.writes {
+	f.numbers(&version)
+	if !f.writes {
 		h.ProtocolVersion = raft.ProtocolVersion(version)
 	}
 	f.bytes(&h.ID)
@@ -158,7 +159,8 @@ func (f *fieldCodec) flags(flags ...*bool) {
 		if *flag {
 			number = 1
 		}
-		if f.numbers(&number); !f.writes {
+		f.numbers(&number)
+		if !f.writes {
 			*flag = number != 0
 		}
 	}

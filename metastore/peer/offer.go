@@ -75,7 +75,8 @@ func (o *offers) remove(directory kafka.UUID, offer *heldOffer) {
 			rest = append(rest, other)
 		}
 	}
-	if o.held[directory] = rest; len(rest) == 0 {
+	o.held[directory] = rest
+	if len(rest) == 0 {
 		delete(o.held, directory)
 	}
 }

@@ -158,7 +158,8 @@ func demote(s State) Change {
 		if server.ID != s.Leader {
 			return change
 		}
-		if last = change; s.votes() == 2 && !s.Resigned {
+		last = change
+		if s.votes() == 2 && !s.Resigned {
 			last.Kind = Resign
 		}
 	}

@@ -156,7 +156,8 @@ func TestANodeWithACLsNeedsAnAuthorizerOrAnEmptySetting(t *testing.T) {
 			var lines strings.Builder
 			node, err := d.open(t, kafka.UUID{}, func(o *Options) {
 				o.Logger, o.Config.Authorization.Enabled = slog.New(slog.NewTextHandler(&lines, nil)), start.authorizer
-				if o.Restoring = start.restoring; start.empty {
+				o.Restoring = start.restoring
+				if start.empty {
 					cfg, err := config.Load(config.Sources{Set: []string{"authorizer.class.name="}})
 					if err != nil {
 						t.Fatal(err)
@@ -189,7 +190,8 @@ func TestANodeKeepsItsAuthorizerAlsoWithoutACLs(t *testing.T) {
 			{}, {authorizer: true}, {refused: true}, {refused: true}, {authorizer: true}, {empty: true}, {},
 		} {
 			node, err := d.open(t, kafka.UUID{}, func(o *Options) {
-				if o.Config.Authorization.Enabled = start.authorizer; start.empty {
+				o.Config.Authorization.Enabled = start.authorizer
+				if start.empty {
 					cfg, err := config.Load(config.Sources{Set: []string{"authorizer.class.name="}})
 					if err != nil {
 						t.Fatal(err)

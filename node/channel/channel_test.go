@@ -224,7 +224,8 @@ func TestTheLogSaysOnceWhyAHandshakeFailed(t *testing.T) {
 				if client != nil {
 					conn = tls.Client(conn, client)
 				}
-				if time.Sleep(time.Second); works(conn) {
+				time.Sleep(time.Second)
+				if works(conn) {
 					d.t.Errorf("let in although %s", reason)
 				}
 			}
@@ -232,7 +233,8 @@ func TestTheLogSaysOnceWhyAHandshakeFailed(t *testing.T) {
 		}
 		d.socket().Close()
 		began := time.Now()
-		if io.ReadAll(d.socket()); time.Since(began) != keystore.HandshakeTimeout {
+		io.ReadAll(d.socket())
+		if time.Since(began) != keystore.HandshakeTimeout {
 			d.t.Errorf("a silent client stays for %v", time.Since(began))
 		}
 		d.expectLines(len(reasons), "TLS handshake failed")

@@ -348,7 +348,8 @@ func Load(sources Sources) (Config, error) {
 	if err != nil {
 		return Config{}, err
 	}
-	if settings.needsMarker = mounted; unread != "" {
+	settings.needsMarker = mounted
+	if unread != "" {
 		settings.warn("%s is ignored because this node has already run without it: to use it, pass it with --config", unread)
 	}
 	settings.noteEffects()

@@ -55,7 +55,8 @@ func TestEverySettingOfSASLReachesItsListener(t *testing.T) {
 	if said := noticesOf(set(t, "sasl.enabled.mechanisms=PLAIN")); !strings.Contains(said, "no listener uses SASL") {
 		t.Error(said)
 	}
-	if cfg.Listeners[0].Name = "B"; cfg.Validate() == nil {
+	cfg.Listeners[0].Name = "B"
+	if cfg.Validate() == nil {
 		t.Error("a listener with SASL and no mechanisms is taken")
 	}
 }

@@ -84,7 +84,8 @@ func (s *Settings) resolve(environ []string) error {
 		if err == nil && setting.Type.IsNumber() {
 			value.text, err = settings.PlainNumber(name, value.text)
 		}
-		if s.values[name] = value; err != nil {
+		s.values[name] = value
+		if err != nil {
 			errs = append(errs, fmt.Errorf("%s: %s: %w", value.origin, name, err))
 			delete(s.values, name)
 		}

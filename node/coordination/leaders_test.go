@@ -36,11 +36,13 @@ func TestARequestToASilentBrokerEndsWhenItLosesThePartitions(t *testing.T) {
 				go func() { result <- test.send(t, c, l) }()
 				synctest.Wait()
 				l.apply(image.Empty().WithTopic(ledBy(1, topic, 3, 2)))
-				if synctest.Wait(); len(result) > 0 {
+				synctest.Wait()
+				if len(result) > 0 {
 					t.Fatalf("the request ended while the broker led a partition: %v", <-result)
 				}
 				l.apply(image.Empty().WithTopic(ledBy(1, topic, 3, 3)))
-				if synctest.Wait(); len(result) == 0 {
+				synctest.Wait()
+				if len(result) == 0 {
 					t.Error("the request still waits")
 				}
 				if errs := <-result; slices.ContainsFunc(errs, func(err error) bool { return kafka.CodeOf(err) != test.want }) {

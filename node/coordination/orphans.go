@@ -39,7 +39,8 @@ func (c *Coordinators) EndOrphans(ctx context.Context) error {
 		suspects := map[replica.OpenTransaction]bool{}
 		for _, open := range c.options.Replicas.OpenTransactions() {
 			at, seen := before[open]
-			if due[open] = at; seen && !at.After(now) {
+			due[open] = at
+			if seen && !at.After(now) {
 				suspects[open] = true
 			}
 		}

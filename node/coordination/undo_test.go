@@ -42,18 +42,21 @@ func TestAFailedReadOfSavedOffsetsIsRepeated(t *testing.T) {
 	if !u.apply(img, image.Delta{DeletedChanged: []kafka.TopicID{topic.ID}}) {
 		t.Error("no sweep is requested")
 	}
-	if u.readAgain(); !errors.Is(u.Returned().Unread["t"], store.err) {
+	u.readAgain()
+	if !errors.Is(u.Returned().Unread["t"], store.err) {
 		t.Errorf("while reads fail: %+v", u.Returned())
 	}
 	store.err = nil
-	if u.readAgain(); len(u.Returned().Unread) > 0 || len(u.Returned().ByGroup["g"]) != 1 ||
+	u.readAgain()
+	if len(u.Returned().Unread) > 0 || len(u.Returned().ByGroup["g"]) != 1 ||
 		len(u.Returned().Ends["t"].Offsets) != 1 {
 		t.Errorf("once reads succeed: %+v", u.Returned())
 	}
 
 	store.err = errors.New("I/O error")
 	u.apply(img, image.Delta{Reset: true})
-	if u.apply(image.Empty(), image.Delta{TopicsDeleted: []*image.Topic{topic}}); len(u.Returned().Unread) > 0 {
+	u.apply(image.Empty(), image.Delta{TopicsDeleted: []*image.Topic{topic}})
+	if len(u.Returned().Unread) > 0 {
 		t.Errorf("after another deletion: %+v", u.Returned())
 	}
 }
@@ -64,7 +67,8 @@ func TestATopicIsReturningUntilItsUndoIsApplied(t *testing.T) {
 	deleted := image.Empty().WithDeleted(&image.DeletedTopic{Topic: topic})
 	store := &flakyStore{latest: deleted.With(func(next *image.Image) { next.Index++ })}
 	u := newUndo(store, nil)
-	if u.apply(deleted, delta); len(u.Returning()) > 0 {
+	u.apply(deleted, delta)
+	if len(u.Returning()) > 0 {
 		t.Errorf("before the undo: %v", u.Returning())
 	}
 	store.latest = store.latest.WithoutDeleted(topic.ID).WithTopic(&image.Topic{
@@ -73,7 +77,8 @@ func TestATopicIsReturningUntilItsUndoIsApplied(t *testing.T) {
 	if !slices.Equal(u.Returning(), []string{"other"}) {
 		t.Errorf("before the undo is applied: %v", u.Returning())
 	}
-	if u.apply(store.latest, delta); len(u.Returning()) > 0 || len(u.Returned().ByGroup["g"]) != 1 {
+	u.apply(store.latest, delta)
+	if len(u.Returning()) > 0 || len(u.Returned().ByGroup["g"]) != 1 {
 		t.Errorf("after it is applied: %v and %+v", u.Returning(), u.Returned())
 	}
 }

@@ -108,7 +108,8 @@ func Adopt(ctx context.Context, cfg config.Config, deps node.Dependencies, optio
 	default:
 		return report, nil
 	}
-	if report.Adopted = options.Execute; !options.Execute {
+	report.Adopted = options.Execute
+	if !options.Execute {
 		return report, nil
 	}
 	err = adoption.Execute(ctx, node.WriterName(cfg.NodeID), files.Now())

@@ -66,7 +66,8 @@ func damageOf(planned *plan.Plan) (reasons []error) {
 		topic := &planned.Topics[i]
 		for j := range topic.Partitions {
 			p := &topic.Partitions[j]
-			if count += len(p.Damaged); len(p.Damaged) > 0 {
+			count += len(p.Damaged)
+			if len(p.Damaged) > 0 {
 				damaged = append(damaged, fmt.Sprintf("%s-%d: %s", topic.Name, j, p.Damaged[0]))
 			}
 			if p.Unchecked != "" {

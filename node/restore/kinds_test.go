@@ -38,7 +38,8 @@ func TestEveryFieldOfACheckpointHasARow(t *testing.T) {
 			t.Errorf("row %q needs one of shared with a step, recover and unused", row.name)
 		}
 		for _, field := range row.fields {
-			if covered[field] = true; !slices.Contains(fields, field) {
+			covered[field] = true
+			if !slices.Contains(fields, field) {
 				t.Errorf("row %q names %s, which a checkpoint does not have", row.name, field)
 			}
 		}

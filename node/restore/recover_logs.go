@@ -63,7 +63,8 @@ func (c *recovery) loseBrokers() error {
 			continue
 		}
 		for i, p := range before.Partitions {
-			switch states[i] = judgeLog(p, topic.Partitions[i].Epoch, c.lost, c.found.Outdated); states[i] {
+			states[i] = judgeLog(p, topic.Partitions[i].Epoch, c.lost, c.found.Outdated)
+			switch states[i] {
 			case logBehind:
 				c.report.Behind = append(c.report.Behind, describeSurvivors(topic, i))
 			case logUnproven:

@@ -83,7 +83,8 @@ func (c *recovery) takeHistory(topic *plan.Topic, partition int32, known bool) e
 	before := int64(-1)
 	if tier != nil {
 		sameStart := tier.Start == found.Start && tier.Undo.Shifted(-c.image().ElapsedMs) == found.LocalUndo
-		if before = tier.End; sameStart && slices.Equal(items, found.Items) {
+		before = tier.End
+		if sameStart && slices.Equal(items, found.Items) {
 			return nil
 		}
 	}
@@ -104,7 +105,8 @@ func (c *recovery) takeDeleted() error {
 		topic, uploads := &c.found.Deleted[i].Topic, c.found.Deleted[i].Deletion.Uploads
 		for j := range min(len(uploads), len(topic.Partitions)) {
 			p := &topic.Partitions[j]
-			if p.Ceiling = p.PendingCeiling; !uploads[j].Done || uploads[j].Unsure {
+			p.Ceiling = p.PendingCeiling
+			if !uploads[j].Done || uploads[j].Unsure {
 				p.Ceiling = p.NextCeiling(0)
 			}
 		}

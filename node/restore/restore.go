@@ -180,7 +180,8 @@ func (r *restoration) makePlan(ctx context.Context) error {
 	if r.plan != nil && r.keep != nil && r.plan.Choice == planned.Choice {
 		planned.Passed = r.plan.Passed // only the search knows the reasons
 	}
-	if r.plan = planned; r.actsAsSuccessor() && !r.firstClaim {
+	r.plan = planned
+	if r.actsAsSuccessor() && !r.firstClaim {
 		if err := r.succession().PassReplaced(ctx, r.bucket, r.plan); err != nil {
 			return err
 		}

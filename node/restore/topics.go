@@ -47,7 +47,8 @@ func (r *restoration) restoreTopic(ctx context.Context, b *base.Base, topic *pla
 			if removed := topic.Partitions[i].Removed; len(removed) > 0 {
 				partition.Items = removed
 			}
-			if part.Partitions = append(part.Partitions, partition); partition.Tiered {
+			part.Partitions = append(part.Partitions, partition)
+			if partition.Tiered {
 				logs = append(logs, restoredLog(topic, int32(i), config, directory))
 			}
 		}

@@ -91,7 +91,8 @@ func (c *copier) copyPrefix(ctx context.Context, prefix string) error {
 			if after = object.Key; !strings.Contains(after, checkpointPrefix) && !strings.Contains(after, pointPrefix) {
 				page = append(page, object)
 			}
-			if seen++; seen == pageObjects {
+			seen++
+			if seen == pageObjects {
 				return fs.SkipAll
 			}
 			return nil

@@ -73,7 +73,8 @@ func (o *largeObject) ReadAt(dst []byte, position int64) (n int, err error) {
 			}
 		}
 		copied := copy(dst[n:], data)
-		if n, position = n+copied, position+int64(copied); copied < len(data) {
+		n, position = n+copied, position+int64(copied)
+		if copied < len(data) {
 			o.keep(rest{position, data[copied:]})
 		}
 	}

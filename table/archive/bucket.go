@@ -49,7 +49,8 @@ func (b *bucket) find(ctx context.Context, key string) (files []*File, warning s
 	files, prefix, err := b.expand(ctx, key)
 	if err == nil && slices.ContainsFunc(files, mayBeInTable) {
 		// A named object only gets a warning, and must be readable with credentials that allow nothing else.
-		if err = b.findTablesAbove(ctx, prefix); files[0].Name == arg {
+		err = b.findTablesAbove(ctx, prefix)
+		if files[0].Name == arg {
 			err = ctx.Err()
 		}
 	}
@@ -100,7 +101,8 @@ func (b *bucket) expand(ctx context.Context, key string) (files []*File, prefix 
 func (b *bucket) expandLiteral(ctx context.Context, key string) (files []*File, prefix string, err error) {
 	var named []*File
 	var denied error
-	if prefix = key; key != "" && !strings.HasSuffix(key, "/") {
+	prefix = key
+	if key != "" && !strings.HasSuffix(key, "/") {
 		switch object, err := b.store.Stat(ctx, key); {
 		case err == nil && object.Size > 0:
 			return []*File{b.file(object)}, key, nil

@@ -90,7 +90,8 @@ func (b *bucket) tableFormat(ctx context.Context, directory string) (string, err
 			if parent(object.Key) == metadata && isIcebergMetadata(object.Key) {
 				format = iceberg
 			}
-			if seen++; format != "" || seen == maxMetadataKeys {
+			seen++
+			if format != "" || seen == maxMetadataKeys {
 				return fs.SkipAll
 			}
 			return nil

@@ -101,7 +101,8 @@ func (c *cache) reopen(i int, start, end int64) {
 
 // fetch requests a range as extent i. It shortens the range to the gap before the next extent, and returns its length.
 func (c *cache) fetch(i int, start, end int64) int64 {
-	if end = min(end, c.size); i < len(c.extents) {
+	end = min(end, c.size)
+	if i < len(c.extents) {
 		end = min(end, c.extents[i].start)
 	}
 	e := &extent{start: start, end: end, download: newDownload(start, end), usedAt: c.served}
@@ -159,7 +160,8 @@ func (c *cache) trim(current *extent, share int64) {
 	var candidates []*extent
 	for _, e := range c.extents {
 		if e.download != nil {
-			if held += e.size(); e != current && e.start > 0 {
+			held += e.size()
+			if e != current && e.start > 0 {
 				candidates = append(candidates, e)
 			}
 		}

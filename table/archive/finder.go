@@ -126,7 +126,8 @@ func parseLocation(arg string) (location, error) {
 	if hasOptions {
 		store, err = storeurl.Parse(where.written + "?" + options)
 	}
-	switch where.store = store; {
+	where.store = store
+	switch {
 	case hasOptions && !strings.Contains(options, "="):
 		return where, errors.New("a question mark in a URL begins the store's options, such as ?region=eu-west-1: use * " +
 			"or [...] in a pattern, and %3F for a question mark in a key")

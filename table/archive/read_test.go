@@ -61,7 +61,8 @@ func TestReadAheadStartsSmallAndGrows(t *testing.T) {
 		began := time.Now()
 		wantContent(t, file, data)
 		speed, usage := megabytesPerSecond(len(data), began), w.TakeUsage()
-		if t.Logf("%d MB/s, %+v", speed, usage); speed < 250 || usage.Bytes != file.Size || usage.Gets > 135 {
+		t.Logf("%d MB/s, %+v", speed, usage)
+		if speed < 250 || usage.Bytes != file.Size || usage.Gets > 135 {
 			t.Fail()
 		}
 	})
@@ -245,7 +246,8 @@ func TestFetchAheadGetsEachSmallObjectOnce(t *testing.T) {
 			}
 		}
 		took, usage := time.Since(began), w.TakeUsage()
-		if t.Logf("%s, %+v", took, usage); took > 5*time.Second || usage.Gets > len(files) || usage.MostInFlight > objectstore.MaxConnections {
+		t.Logf("%s, %+v", took, usage)
+		if took > 5*time.Second || usage.Gets > len(files) || usage.MostInFlight > objectstore.MaxConnections {
 			t.Fail()
 		}
 	})

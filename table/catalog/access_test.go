@@ -27,7 +27,8 @@ func TestACatalogThatCannotVendIsAskedOnce(t *testing.T) {
 		catalogtest.Respond(w, 400, "no credentials are available")
 		return true
 	})
-	if must(appendOnce(t.Context(), s.open(), "a")); asked.Load() != 1 {
+	must(appendOnce(t.Context(), s.open(), "a"))
+	if asked.Load() != 1 {
 		t.Errorf("it was asked %d times", asked.Load())
 	}
 	must(must(s.tryOpen(Options{Catalog: s.url, Table: "web.new"})).Create(t.Context(), definition()))
@@ -79,7 +80,8 @@ func (*noListing) List(context.Context, string, string, func(objectstore.ObjectI
 
 func (n *noListing) Stat(ctx context.Context, key string) (objectstore.ObjectInfo, error) {
 	info, err := n.Bucket.Stat(ctx, key)
-	if n.denials--; err != nil || n.denials >= 0 {
+	n.denials--
+	if err != nil || n.denials >= 0 {
 		err = &objectstore.Error{Kind: objectstore.ErrDenied}
 	}
 	return info, err

@@ -37,7 +37,8 @@ func TestOAuth2TokensAreRenewed(t *testing.T) {
 	s := newSite(t)
 	var issued, valid, rejected atomic.Int32
 	server := s.serve(func(w http.ResponseWriter, r *http.Request) {
-		if r.ParseForm(); r.PostForm.Encode() != "client_id=firn&client_secret=a%3Ab&grant_type=client_credentials&scope=all" ||
+		r.ParseForm()
+		if r.PostForm.Encode() != "client_id=firn&client_secret=a%3Ab&grant_type=client_credentials&scope=all" ||
 			r.Header.Get("X-Key") != "" {
 			t.Errorf("token request: %v %v", r.PostForm, r.Header)
 		}
@@ -115,7 +116,8 @@ func TestSigV4(t *testing.T) {
 func TestErrorsSayWhatToDoAndHaveNoSecrets(t *testing.T) {
 	s := newSite(t)
 	s.on(func(w http.ResponseWriter, r *http.Request) bool {
-		switch r.ParseForm(); {
+		r.ParseForm()
+		switch {
 		case r.Form.Get("warehouse") == "moved":
 			http.Redirect(w, r, s.url+"/elsewhere", http.StatusTemporaryRedirect)
 		case r.Form.Get("warehouse") == "html":

@@ -142,7 +142,8 @@ func parseURI(text string) (uri, warehouse string, err error) {
 	}
 	query, err := url.ParseQuery(parsed.RawQuery)
 	warehouse = query.Get("warehouse")
-	if query.Del("warehouse"); err != nil || parsed.User != nil || len(query) > 0 || parsed.Fragment != "" {
+	query.Del("warehouse")
+	if err != nil || parsed.User != nil || len(query) > 0 || parsed.Fragment != "" {
 		return "", "", errors.New("the catalog's URI must have no credentials, and no parameter but warehouse: " +
 			"pass a properties file with uri, and token or credential")
 	}

@@ -40,7 +40,8 @@ func (s *Sample) Declare(schema Schema, field string, kind Type) (known bool, er
 			return false, fmt.Errorf("%s is nested more than %d levels deep", field, maxDepth)
 		}
 		var at int // index of the child's column
-		if place.declared = container; container == List {
+		place.declared = container
+		if container == List {
 			place.element = cmp.Or(place.element, &shape{})
 			place, rest = place.element, strings.TrimPrefix(rest, elementPath)
 		} else {
@@ -60,7 +61,8 @@ func (s *Sample) Declare(schema Schema, field string, kind Type) (known bool, er
 		return false, fmt.Errorf("%s has the type %s, not %s", field, has, kind)
 	}
 	if place.declared == "" {
-		if s.newLeaves++; max(schema.Leaves()-Typed(Binary).Leaves(), 0)+s.newLeaves > maxLeaves {
+		s.newLeaves++
+		if max(schema.Leaves()-Typed(Binary).Leaves(), 0)+s.newLeaves > maxLeaves {
 			return false, fmt.Errorf("cannot add %s: a table can have at most %d field columns", field, maxLeaves)
 		}
 	}

@@ -98,7 +98,8 @@ func (r *Rows) addFields(value []byte) error {
 // the "other" column. size is the approximate size of the value.
 func (r *Rows) endFields(size int) {
 	r.countMisses()
-	if r.scanned += size; len(r.other) == 0 {
+	r.scanned += size
+	if len(r.other) == 0 {
 		r.put(r.value, Cell{})
 	} else {
 		r.put(r.value, r.optional(r.other, Cell{}))
@@ -131,7 +132,8 @@ func (r *Rows) object(n *node, repetition uint8) {
 		value, inColumn := s.at, false
 		if place >= 0 && n.children[place].visit != visit {
 			child := n.children[place]
-			if expected = place + 1; child.kind == Struct { // in "other", nest the struct's misfits under its name
+			expected = place + 1
+			if child.kind == Struct { // in "other", nest the struct's misfits under its name
 				r.other = append(append(r.other, separator), s.data[start:value]...)
 			}
 			named := len(r.other)
@@ -153,7 +155,8 @@ func (r *Rows) object(n *node, repetition uint8) {
 			}
 		}
 		s.at, r.partial, r.other = value, false, r.other[:before]
-		if s.skip(); inColumn || r.leaveOver(n, place, s.data[start:value], s.data[value:s.at]) {
+		s.skip()
+		if inColumn || r.leaveOver(n, place, s.data[start:value], s.data[value:s.at]) {
 			r.other, separator = append(append(r.other, separator), s.data[start:s.at]...), ','
 		}
 	}

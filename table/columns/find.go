@@ -77,7 +77,8 @@ func (b *finderBuilder) members(s Schema, path, fields []string, p probe, repeti
 }
 
 func (b *finderBuilder) column(c *Column, path, fields []string, p probe, repetition uint8) {
-	switch p.Place = b.places[c]; {
+	p.Place = b.places[c]
+	switch {
 	case c.Type == List:
 		b.column(&c.Children[0], path, fields, p, repetition+1)
 	case c.Type == JSON:

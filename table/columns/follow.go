@@ -112,7 +112,8 @@ func (f *follower) members(schema, fields Schema, parent spot, reserved []string
 // column adapts a column in place so that it can hold a field's values. If an additional column is needed instead, it
 // returns that column, and otherwise nil.
 func (f *follower) column(column, field *Column, at spot) (added *Column) {
-	switch at.depth++; {
+	at.depth++
+	switch {
 	case column.Type == JSON:
 	case !column.hasTypeOf(field):
 		return f.otherType(column, field, at)

@@ -71,7 +71,8 @@ func (s *shape) column(room *int) (column Column, typed bool) {
 	if s.declared == "" && (len(s.seen) == 0 || *room <= 0) {
 		return column, false
 	}
-	switch column.Type = s.columnType(); column.Type {
+	column.Type = s.columnType()
+	switch column.Type {
 	case Struct:
 		column.Children = s.extend(nil, room, nil)
 		return column, len(column.Children) > 0

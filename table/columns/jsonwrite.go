@@ -12,7 +12,8 @@ func AppendString(dst, text []byte) []byte {
 	dst = append(dst, '"')
 	for {
 		plain := jsonscan.SkipPlain(text, 0)
-		if dst = append(dst, text[:plain]...); plain == len(text) {
+		dst = append(dst, text[:plain]...)
+		if plain == len(text) {
 			return append(dst, '"')
 		}
 		c := text[plain]

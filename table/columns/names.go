@@ -64,7 +64,8 @@ func (s Schema) withASCIINames(reserved []string) Schema {
 	schema := slices.Clone(s)
 	for i := range schema {
 		c := &schema[i]
-		if c.Children = c.Children.withASCIINames(nil); c.ID == 0 && len(c.Name) != utf8.RuneCountInString(c.Name) {
+		c.Children = c.Children.withASCIINames(nil)
+		if c.ID == 0 && len(c.Name) != utf8.RuneCountInString(c.Name) {
 			c.Name = ""
 		}
 	}

@@ -39,10 +39,12 @@ func (s Schema) WithFields(export Schema) Schema {
 	for i := range s {
 		c := &s[i]
 		at := slices.IndexFunc(export, func(known Column) bool { return known.ID == c.ID })
-		if c.Field = noField + strconv.Itoa(i); at >= 0 {
+		c.Field = noField + strconv.Itoa(i)
+		if at >= 0 {
 			known := &export[at]
 			c.Field, c.Holds, c.Aliases, c.Mixed = known.Field, known.Holds, known.Aliases, known.Mixed
-			if c.Children = c.Children.WithFields(known.Children); known.Type == JSON {
+			c.Children = c.Children.WithFields(known.Children)
+			if known.Type == JSON {
 				c.Type = JSON
 			}
 			if known.mayConfuseBytes(export.columnsOf(known.Field)) {
@@ -87,7 +89,8 @@ func (c *Column) innermost() *Column {
 func NewRepair(schema Schema, declared bool, had func(leaf int) bool, needs Needs) *Repair {
 	p := &Repair{parsed: NewRows(schema, "")}
 	p.parsed.stored = make([][]Cell, len(p.parsed.Leaves))
-	if p.parsed.Collect(needs); declared {
+	p.parsed.Collect(needs)
+	if declared {
 		p.parsed.declared = &Column{}
 		p.parsed.fields.prepareRepair(had)
 	}
@@ -171,7 +174,8 @@ func (p *Repair) Apply(rows *Rows) (moved bool, kinds uint64) {
 	for i, leaf := range rows.Leaves {
 		r.stored[i] = leaf.Cells[lastRow(leaf.Cells):]
 	}
-	if r.Reset(); r.addFields(rows.Bytes(*other)) != nil {
+	r.Reset()
+	if r.addFields(rows.Bytes(*other)) != nil {
 		p.skipped++
 		return false, 0
 	}
@@ -195,7 +199,8 @@ func (p *Repair) Apply(rows *Rows) (moved bool, kinds uint64) {
 		}
 	}
 	if moved = len(p.better) > 0; moved {
-		if *other = (Cell{}); len(r.other) > 0 {
+		*other = (Cell{})
+		if len(r.other) > 0 {
 			*other = rows.optional(r.other, Cell{})
 		}
 	}

@@ -119,7 +119,8 @@ func (s *Sample) see(place *shape, depth int) {
 			s.see(s.member(place), depth+1)
 		}
 	default:
-		if kind = List; place.element == nil {
+		kind = List
+		if place.element == nil {
 			place.element = &shape{}
 		}
 		for more := s.scanner.enter(']'); more; more = s.scanner.more(']') {

@@ -36,7 +36,8 @@ func (s *scanner) begin(value []byte) error {
 
 // end returns an error unless the whole value was valid JSON.
 func (s *scanner) end() error {
-	if s.peek(); s.failed || s.at < len(s.data) {
+	s.peek()
+	if s.failed || s.at < len(s.data) {
 		return fmt.Errorf("the value is %w", jsonscan.Fault(s.data))
 	}
 	return nil
@@ -76,7 +77,8 @@ func (s *scanner) take(text string) bool {
 
 // enter consumes an opening bracket and reports whether a member follows.
 func (s *scanner) enter(closing byte) bool {
-	if s.at++; s.peek() == closing {
+	s.at++
+	if s.peek() == closing {
 		s.at++
 		return false
 	}
@@ -97,7 +99,8 @@ func (s *scanner) more(closing byte) bool {
 // name reads the name of a member and its colon.
 func (s *scanner) name() (text []byte, escaped bool) {
 	if s.peek() == '"' {
-		if text, escaped = s.text(); s.peek() == ':' {
+		text, escaped = s.text()
+		if s.peek() == ':' {
 			s.at++
 			return text, escaped
 		}

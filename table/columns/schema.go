@@ -216,7 +216,8 @@ func (s Schema) checkFields(depth int) error {
 		if names[c.Name] || !isPart && (!c.isValid() || c.Required || c.Holds != "" || depth > maxDeclaredDepth) {
 			return fmt.Errorf("column %q of type %q is not an export column", c.Name, c.Type)
 		}
-		if names[c.Name] = true; isPart {
+		names[c.Name] = true
+		if isPart {
 			continue
 		}
 		if c.Type == Map {

@@ -116,7 +116,8 @@ func (r *Rows) decimal(column *node, text []byte) (bits uint64, fits bool) {
 		return 0, false
 	}
 	var unscaled big.Int
-	if _, fits = unscaled.SetString(string(significant)+string(bytes.Repeat([]byte("0"), shift)), 10); negative {
+	_, fits = unscaled.SetString(string(significant)+string(bytes.Repeat([]byte("0"), shift)), 10)
+	if negative {
 		unscaled.Neg(&unscaled)
 	}
 	if column.precision <= LongPrecision {

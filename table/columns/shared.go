@@ -101,7 +101,8 @@ func (r *Rows) share(last *node, repetition uint8, read func(*node) bool) (taken
 		rejected = Needs{}
 	}
 	offer := func(n *node) {
-		if r.needs = rejected; read(n) {
+		r.needs = rejected
+		if read(n) {
 			taken = taken || !r.partial && len(r.other) == other
 		} else {
 			r.fill(n, Cell{Repetition: repetition, Definition: n.definition - 1})

@@ -60,7 +60,8 @@ func (t *SourceType) column(parents []*SourceType, room *int, depth int) Column 
 	}
 	column := Column{Type: JSON} // a struct without members stays JSON, because Parquet has no empty struct
 	for _, member := range t.Members {
-		if *room--; member.Type.Type != "" {
+		*room--
+		if member.Type.Type != "" {
 			column.Type = Struct
 			column.Children = append(column.Children, member.identify(member.Type.column(append(parents, t), room, depth)))
 		}
@@ -71,7 +72,8 @@ func (t *SourceType) column(parents []*SourceType, room *int, depth int) Column 
 
 // identify returns column with the member's name, aliases, Protobuf numbers and Avro origins.
 func (m Member) identify(column Column) Column {
-	if column.Field, column.Numbers, column.Origins = m.Name, m.Numbers, slices.Clip(m.Origins); len(m.Aliases) > 0 {
+	column.Field, column.Numbers, column.Origins = m.Name, m.Numbers, slices.Clip(m.Origins)
+	if len(m.Aliases) > 0 {
 		column.Aliases = append([]string{m.Name}, m.Aliases...)
 	}
 	return column

@@ -143,7 +143,8 @@ func (r *Rows) treeMember(t *Tree, at int, n *node, i int, repetition, separator
 	}
 	r.other, r.partial = append(append(r.other[:before], separator), lead...), false
 	start := len(r.other)
-	if r.other = t.AppendJSON(r.other, at); child == nil {
+	r.other = t.AppendJSON(r.other, at)
+	if child == nil {
 		r.missMember(n, lead, r.other[start:])
 	} else if !inColumn {
 		r.missColumn(child, r.other[start:])

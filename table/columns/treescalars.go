@@ -105,7 +105,8 @@ func (r *Rows) fromCount(count int64, unit time.Duration, n *node) (bits uint64,
 	if micros < firstMicros || micros >= endMicros || n.kind == TimeOfDay && uint64(micros) >= microsPerDay {
 		return 0, false
 	}
-	if r.partial = finer != 0; n.kind == Date {
+	r.partial = finer != 0
+	if n.kind == Date {
 		return uint64(count), true
 	}
 	return uint64(micros), true

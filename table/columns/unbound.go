@@ -33,7 +33,8 @@ func (c *Column) IsNamed(field string) bool {
 }
 
 func (c *Column) bindTo(field *Column) {
-	switch c.Unbound = false; {
+	c.Unbound = false
+	switch {
 	case c.Type != field.Type || len(c.Children) == 0 || len(field.Children) == 0:
 	case c.Type == Struct:
 		c.Children = c.Children.Bind(field.Children)

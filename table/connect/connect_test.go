@@ -276,7 +276,8 @@ func TestDamagedEventsAreValidOrRejected(t *testing.T) {
 		for _, replacement := range []string{"", " ", `"`, "1", "[", "]", "{", "}", ",", "null", `\`} {
 			text := []byte(event[:i] + replacement + event[i+1:])
 			if e, err := d.Decode(&columns.Record{Key: text, Value: text}); err == nil {
-				if accepted++; !jsonscan.Valid(text) || !jsonscan.Valid(e.Record.Value) {
+				accepted++
+				if !jsonscan.Valid(text) || !jsonscan.Valid(e.Record.Value) {
 					t.Fatalf("%s gives %s", text, e.Record.Value)
 				}
 			}

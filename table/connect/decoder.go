@@ -150,7 +150,8 @@ func (d *Decoder) decodePayload(s *Schema, payload []byte) (_ *Event, err error)
 	if e.row != nil && e.row.column.Type != columns.Struct {
 		return nil, errNoStruct
 	}
-	if e.Record.Value = payload; payload != nil && e.row != nil && e.row.form != formPlain {
+	e.Record.Value = payload
+	if payload != nil && e.row != nil && e.row.form != formPlain {
 		d.plain = e.row.appendPlain(d.plain[:0], payload)
 		e.Record.Value = d.plain
 	}
@@ -209,7 +210,8 @@ func (c *schemaCache) open(text []byte) (s *Schema, payload []byte, err error) {
 	var described []byte
 	members := 0
 	if jsonscan.ByteAt(text, 0) != '{' || len(text) != jsonscan.Members(text, func(name, value []byte) {
-		switch members++; string(name) {
+		members++
+		switch string(name) {
 		case `"schema"`:
 			described = value
 		case `"payload"`:

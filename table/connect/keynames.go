@@ -66,7 +66,8 @@ func (n KeyNames) spell(object []byte, top bool, choose func(*KeyField) int) []b
 	jsonscan.Members(object, func(name, value []byte) {
 		member := [2][]byte{name, value}
 		if field := n[string(name)]; field != nil {
-			if member[0] = []byte(field.Names[choose(field)]); value[0] == '{' {
+			member[0] = []byte(field.Names[choose(field)])
+			if value[0] == '{' {
 				member[1] = field.Members.spell(value, false, choose)
 			}
 			changed = changed || !bytes.Equal(member[0], name) || !bytes.Equal(member[1], value)

@@ -166,7 +166,8 @@ func (s *Schema) after() *Schema {
 
 // Share fills the lazily computed fields of a resolved schema, so that several decoders can use it concurrently.
 func (s *Schema) Share() {
-	if s.declared(); s.after() != nil {
+	s.declared()
+	if s.after() != nil {
 		s.after().Shape()
 	}
 }

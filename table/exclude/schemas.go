@@ -125,7 +125,8 @@ func (f *Fields) shapeWithout(shape *connect.Shape) *connect.Shape {
 		if ends(next) {
 			continue
 		}
-		if field.Column = f.pruneWithin(field.Column, next); len(field.Default) > 0 {
+		field.Column = f.pruneWithin(field.Column, next)
+		if len(field.Default) > 0 {
 			field.Default, _ = f.appendJSON(nil, field.Default, next)
 		}
 		kept.Fields = append(kept.Fields, field)

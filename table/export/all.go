@@ -95,7 +95,8 @@ func (e *Export) All(ctx context.Context, topic Topic, request Request) (result 
 		if err = e.all(ctx, topic, request, &result); err != nil {
 			return result, err
 		}
-		if err = e.repair(ctx, &result); result.Commits > 0 {
+		err = e.repair(ctx, &result)
+		if result.Commits > 0 {
 			e.reportColdClass(ctx)
 			return result, errors.Join(err, e.Maintain(ctx, result.Layout))
 		}
@@ -117,7 +118,8 @@ func (e *Export) all(ctx context.Context, topic Topic, request Request, result *
 			continue
 		}
 		if errors.Is(err, errStale) && stale < maxStalePlans {
-			if stale++; plan != nil {
+			stale++
+			if plan != nil {
 				err = e.drop(ctx, topic, plan, err)
 			}
 			if err == nil || errors.Is(err, errStale) {
@@ -127,7 +129,8 @@ func (e *Export) all(ctx context.Context, topic Topic, request Request, result *
 		if err != nil {
 			return err
 		}
-		if result.Layout, result.Waiting = plan.Layout, plan.Waiting; resumed {
+		result.Layout, result.Waiting = plan.Layout, plan.Waiting
+		if resumed {
 			continue
 		}
 		if len(plan.Waiting) == 0 {
@@ -264,7 +267,8 @@ func (e *Export) last(ctx context.Context, request Request) (last *Plan, committ
 			err = e.accept(last, request)
 		}
 	}
-	if load(); err == nil {
+	load()
+	if err == nil {
 		err = e.Table.protectFiles(ctx, request.Layout.Properties)
 	}
 	if err == nil {
@@ -305,7 +309,8 @@ func (e *Export) begin(ctx context.Context, topic Topic, last *Plan, request Req
 		e.leaveTopic(last)
 	}
 	if plan, err = e.planNext(ctx, topic, last, request); err != nil || plan.Number == 0 {
-		if topic.Release(); err == nil {
+		topic.Release()
+		if err == nil {
 			err = e.Table.remember(ctx, plan)
 		}
 		return plan, err

@@ -79,7 +79,8 @@ func (e *Export) sample(ctx context.Context, p *Plan, glances []glance) (*sample
 	}
 	var described connect.Sample
 	err = s.decode(glances, p.decoder(ctx, nil), func(event *connect.Event) {
-		switch s.SeeBytes(event.Record.Key, event.Record.Value); p.Layout.Schema {
+		s.SeeBytes(event.Record.Key, event.Record.Value)
+		switch p.Layout.Schema {
 		case SchemaInfer:
 			s.SeeFields(event.Record.Value)
 		case SchemaConnect:
@@ -98,7 +99,8 @@ func (s *sampled) decode(glances []glance, decoder upsert.Decoder, see func(*con
 			if typed.EndsRun(reason) {
 				return reason
 			}
-			if s.reason = cmp.Or(s.reason, reason); reason == nil {
+			s.reason = cmp.Or(s.reason, reason)
+			if reason == nil {
 				s.decoded = s.decoded || g.records[i].Value != nil
 				s.seeType(&event.Record)
 				see(event)

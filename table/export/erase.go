@@ -319,7 +319,8 @@ func (t *Table) dropAll(ctx context.Context, work []string) (own map[string]bool
 		} else if strings.HasPrefix(key, openPlanPrefix) {
 			var open *Plan
 			if open, err = t.openPlan(ctx, key); open != nil {
-				if owners[open.ID] = open.Table.UUID; open.Table.UUID == t.loaded.UUID {
+				owners[open.ID] = open.Table.UUID
+				if open.Table.UUID == t.loaded.UUID {
 					err = t.drop(ctx, open)
 				}
 			}

@@ -97,7 +97,8 @@ func (x *erasing) copyDeadLetters(in *bufio.Reader, out *bufio.Writer) (erased i
 		var letter records.JSON
 		var key []byte
 		if err = json.Unmarshal(line, &letter); err == nil && letter.Key != nil {
-			if key = []byte(*letter.Key); letter.KeyEncoding != "" {
+			key = []byte(*letter.Key)
+			if letter.KeyEncoding != "" {
 				key, err = base64.StdEncoding.DecodeString(*letter.Key)
 			}
 		}

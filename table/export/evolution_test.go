@@ -102,7 +102,8 @@ type schemaVersion struct {
 
 func (v schemaVersion) encode(t *testing.T, row fields) string {
 	data, err := json.Marshal(row)
-	switch must(t, err); v.Kind() {
+	must(t, err)
+	switch v.Kind() {
 	case format.JSON:
 	case format.Protobuf:
 		message := dynamicpb.NewMessage(v.Protobuf().File().Messages().Get(0))
@@ -162,7 +163,8 @@ func (e *evolution) register(t *testing.T) {
 			format.JSON: `{"type":"object","properties":{` + strings.Join(parts, ",") + "}}",
 		}[e.kind]
 		parsed, err := format.Parse(e.kind, text, nil)
-		if must(t, err); last.Schema == nil || parsed.Text() != last.Text() && len(format.Check(parsed, last.Schema, e.rules)) == 0 {
+		must(t, err)
+		if last.Schema == nil || parsed.Text() != last.Text() && len(format.Check(parsed, last.Schema, e.rules)) == 0 {
 			e.versions = append(e.versions, schemaVersion{parsed, list, e.registry.Add("events-value", e.kind, text)})
 			return
 		}
@@ -218,7 +220,8 @@ func shows(text string, value any) bool {
 	}
 	inner := strings.NewReplacer(`{"k":`, "", `{"x":`, "", "[", "", "]", "", "}", "").Replace(text)
 	if unquoted, err := strconv.Unquote(inner); err == nil {
-		if inner = unquoted; isBinary {
+		inner = unquoted
+		if isBinary {
 			decoded, _ := base64.StdEncoding.DecodeString(inner)
 			return bytes.Equal(decoded, data)
 		}
@@ -245,7 +248,8 @@ func (w *keyedWorld) checkValues(written []map[int]any) (missing int64) {
 				continue
 			}
 			for _, text := range scalarsIn(t, field, row[field.Name]) {
-				if found[id] = true; !shows(text, written[offset][id]) {
+				found[id] = true
+				if !shows(text, written[offset][id]) {
 					t.Fatalf("offset %d has %s in %s, want %#v; notes %q", offset, row[field.Name], field.Name, written[offset][id], w.notes)
 				}
 			}

@@ -98,7 +98,8 @@ func (p *Plan) acceptsExclusions(l Layout) error {
 // excludeFrom sets the sample's fields to those of the records' schemas that are not excluded. An excluded field that
 // has another name in some schema version is from now on excluded under that name too.
 func (e *Export) excludeFrom(l *Layout, s *sampled, fields columns.Schema) {
-	if s.allFields, s.fields = fields, fields; !l.excludes() {
+	s.allFields, s.fields = fields, fields
+	if !l.excludes() {
 		return
 	}
 	known := columns.Unite(l.ExcludeNumbers.Clone(), fields.Clone())
@@ -133,7 +134,8 @@ func (o *occurrences) see(key []byte, headers []columns.Header, path string, val
 	if key == nil {
 		return
 	}
-	if o.values++; keyHolds(key, name, value) {
+	o.values++
+	if keyHolds(key, name, value) {
 		o.inKeys++
 	}
 }

@@ -36,7 +36,8 @@ func newExcludingWorld(t *testing.T, schema, list string) *keyedWorld {
 
 func (w *keyedWorld) exclude(list string) {
 	w.t.Helper()
-	if w.request.Layout.Exclude = nil; list != "" {
+	w.request.Layout.Exclude = nil
+	if list != "" {
 		must(w.t, w.request.Layout.Set(tableoption.Exclude, list))
 	}
 }
@@ -104,7 +105,8 @@ func (w *keyedWorld) checkRows(want ...string) {
 func (w *keyedWorld) checkRejected(want string) {
 	w.t.Helper()
 	_, err := w.try(w.bucket)
-	if rejected(w.t, err, want); strings.Contains(err.Error(), hidden) || len(w.holders(hidden)) > 0 {
+	rejected(w.t, err, want)
+	if strings.Contains(err.Error(), hidden) || len(w.holders(hidden)) > 0 {
 		w.t.Fatalf("%v; the excluded value is in %q", err, w.holders(hidden))
 	}
 }

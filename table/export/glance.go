@@ -123,7 +123,8 @@ func (g *glance) read(ctx context.Context, source Source, chosen *rowFilter, max
 func bytesPerOffset(glances []glance, partition int32) float64 {
 	var own, all glance
 	for _, g := range glances {
-		if all.stored, all.offsets = all.stored+g.stored, all.offsets+g.offsets; g.Partition == partition {
+		all.stored, all.offsets = all.stored+g.stored, all.offsets+g.offsets
+		if g.Partition == partition {
 			own.stored, own.offsets = own.stored+g.stored, own.offsets+g.offsets
 		}
 	}

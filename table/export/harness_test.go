@@ -62,7 +62,8 @@ func (w *world) Objects(context.Context, Range) ([]Range, error) { return nil, n
 
 func (w *world) Read(_ context.Context, r Reading, visit func(record.Batch) error) error {
 	if !r.Glance {
-		if w.reads.Add(1); w.onRead != nil {
+		w.reads.Add(1)
+		if w.onRead != nil {
 			w.onRead()
 		}
 	}
@@ -158,7 +159,8 @@ func (w *world) try(bucket objectstore.Bucket) (all Totals, err error) {
 			return all, err
 		}
 		totals, err := e.Ledger.Commit(w.t.Context(), plan)
-		if all.Add(totals); err != nil {
+		all.Add(totals)
+		if err != nil {
 			return all, err
 		}
 	}
@@ -211,7 +213,8 @@ func (w *world) exported() (places []string) {
 			places = append(places, fmt.Sprint(p.Partition, "/", p.Offset))
 		}
 	}
-	if slices.Sort(places); len(slices.Compact(slices.Clone(places))) != len(places) {
+	slices.Sort(places)
+	if len(slices.Compact(slices.Clone(places))) != len(places) {
 		w.t.Fatalf("an offset is there twice: %v", places)
 	}
 	return places

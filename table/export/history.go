@@ -170,10 +170,12 @@ func (p *Plan) setEpochs(last *Plan, histories Histories) {
 	maps.DeleteFunc(histories, func(_ int32, h epochs.History) bool {
 		return len(h) == 0 || len(h) == 1 && p.Table != nil
 	})
-	if p.Epochs = map[string]Histories{}; last != nil {
+	p.Epochs = map[string]Histories{}
+	if last != nil {
 		maps.Copy(p.Epochs, last.Epochs)
 	}
-	if p.Epochs[p.TopicID] = histories; len(histories) == 0 {
+	p.Epochs[p.TopicID] = histories
+	if len(histories) == 0 {
 		delete(p.Epochs, p.TopicID)
 	}
 }

@@ -27,7 +27,8 @@ func withoutHoles(ctx context.Context, source Source, ranges []Range) ([][]Range
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(glancesAtATime)
 	for i, r := range ranges {
-		if parts[i] = []Range{r}; r.To-r.From < searchedOffsets {
+		parts[i] = []Range{r}
+		if r.To-r.From < searchedOffsets {
 			continue
 		}
 		group.Go(func() (err error) {

@@ -185,7 +185,8 @@ func (j *job) reject(r *columns.Record, reason error) error {
 	if typed.EndsRun(reason) {
 		return reason
 	}
-	if j.made.Dead++; j.plan.Layout.excludes() {
+	j.made.Dead++
+	if j.plan.Layout.excludes() {
 		return j.rejectWithoutValue(r, reason)
 	}
 	return writeDeadLetter(&j.dead, j.plan.Topic, r, "", reason)

@@ -131,7 +131,8 @@ func (l Layout) or(before Layout) Layout {
 		*word = cmp.Or(*word, *earlier[option])
 	}
 	added := l.Types
-	if l.Types = before.Types; len(added) > 0 {
+	l.Types = before.Types
+	if len(added) > 0 {
 		l.Types = map[string]columns.Type{}
 		maps.Copy(l.Types, before.Types)
 		maps.Copy(l.Types, added)
@@ -144,7 +145,8 @@ func (l Layout) or(before Layout) Layout {
 	if l.Decode = cmp.Or(l.Decode, before.Decode); l.Decode == selector.DecodeAuto || l.Decode == selector.DecodeAll {
 		l.Decode = ""
 	}
-	if l.ExcludeAliases, l.ExcludeNumbers = before.ExcludeAliases, before.ExcludeNumbers; !l.excludes() {
+	l.ExcludeAliases, l.ExcludeNumbers = before.ExcludeAliases, before.ExcludeNumbers
+	if !l.excludes() {
 		l.Exclude = before.Exclude
 	}
 	l.NamedRegistry, l.ChoseZstd = l.NamedRegistry || before.NamedRegistry, l.ChoseZstd || before.ChoseZstd

@@ -175,7 +175,8 @@ func (l Ledger) checkNoFiles(ctx context.Context, topicID string) error {
 			return fmt.Errorf("the destination has %s but no plan in %s/, so records would be exported twice: restore %[2]s/, "+
 				"or export to an empty directory", info.Key, LedgerDir)
 		}
-		if seen++; seen == maxCheckedFiles {
+		seen++
+		if seen == maxCheckedFiles {
 			return fs.SkipAll
 		}
 		return nil

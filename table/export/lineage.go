@@ -61,7 +61,8 @@ func (e *Export) planNext(ctx context.Context, topic Topic, last *Plan, request 
 	}
 	plan.setLost(loss.lost)
 	// Verify now, because a plan for plain files cannot be dropped once it is stored.
-	if plan.mark(last, from, request, logs); e.Table == nil && plan.Number != 0 {
+	plan.mark(last, from, request, logs)
+	if e.Table == nil && plan.Number != 0 {
 		err = e.verify(ctx, plan, errLogChanged)
 	}
 	return plan, err

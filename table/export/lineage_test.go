@@ -65,7 +65,8 @@ func TestAnExportGetsEveryNewRecordAfterRestores(t *testing.T) {
 					w.export()
 					for i, values := range [][]string{{"d", "e"}, {"f", "g"}} { // the same range each time, without a gap
 						want := []Range{{From: 1, To: w.logs[0].end}}
-						if w.elect(int32(1000*(i+1)), 1); runsBeforeNewRecords {
+						w.elect(int32(1000*(i+1)), 1)
+						if runsBeforeNewRecords {
 							same(t, w.export().Diverged, want)
 							want = nil
 						}
@@ -93,7 +94,8 @@ func TestAnExportFindsTheDivergenceOfALeaderThatHasMissedSeveralEpochs(t *testin
 					w.add(0, "a", "b")
 					for _, epoch := range []int32{2, 4, 6} {
 						w.elect(epoch, w.logs[0].end)
-						if w.add(0, "c"); exportsEachEpoch {
+						w.add(0, "c")
+						if exportsEachEpoch {
 							w.export()
 						}
 					}

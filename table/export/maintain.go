@@ -66,7 +66,8 @@ func (e *Export) Maintain(ctx context.Context, layout Layout) error {
 	if e.Table == nil {
 		return nil
 	}
-	if e.Table.maintained = time.Now(); e.Table.SelfMaintained || layout.Maintain == "false" {
+	e.Table.maintained = time.Now()
+	if e.Table.SelfMaintained || layout.Maintain == "false" {
 		return nil
 	}
 	if t := e.Table.loaded; t != nil { // a catalog may have taken over the table during the run

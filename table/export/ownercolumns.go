@@ -24,7 +24,8 @@ func ownerColumns(fields []iceberg.Field) (columns.Schema, error) {
 func markOwned(schema columns.Schema) {
 	for i := range schema {
 		c := &schema[i]
-		if c.Required, c.NotNull, c.Unbound, c.Owned = false, c.Required, true, true; c.Type == columns.Map {
+		c.Required, c.NotNull, c.Unbound, c.Owned = false, c.Required, true, true
+		if c.Type == columns.Map {
 			markOwned(c.Children[1:]) // skip the map's key, which stays required
 		} else {
 			markOwned(c.Children)

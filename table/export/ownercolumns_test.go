@@ -86,7 +86,8 @@ func TestEveryOptionChangesTheLayout(t *testing.T) {
 		if option.List {
 			values[0] = "a=long"
 		}
-		if must(t, layout.Set(option.Name, values[0])); reflect.DeepEqual(layout.or(Layout{}), Layout{}) {
+		must(t, layout.Set(option.Name, values[0]))
+		if reflect.DeepEqual(layout.or(Layout{}), Layout{}) {
 			t.Errorf("%s has no effect", option.Name)
 		}
 	}

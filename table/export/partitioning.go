@@ -144,7 +144,8 @@ func (t *Table) partition(ctx context.Context, table *iceberg.Table, terms []ice
 // placeFiles sets the partition spec and day partition of data files that were read from a plan's receipts.
 func (p *Plan) placeFiles(files []iceberg.DataFile) []iceberg.DataFile {
 	for i := range files {
-		if files[i].SpecID = p.Table.SpecID; p.Layout.PartitionBy == ByDay {
+		files[i].SpecID = p.Table.SpecID
+		if p.Layout.PartitionBy == ByDay {
 			files[i].Values = iceberg.DayTuple(files[i].ReceiptDay)
 		}
 	}

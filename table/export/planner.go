@@ -129,7 +129,8 @@ func (e *Export) beforeFirst(ctx context.Context, request Request) (last *Plan, 
 	if e.Table == nil {
 		return last, e.Ledger.checkNoFiles(ctx, request.TopicID.Hex())
 	}
-	if last.Table = new(TablePlan); e.Table.loaded != nil {
+	last.Table = new(TablePlan)
+	if e.Table.loaded != nil {
 		err = e.Table.readPartitioning(last)
 	}
 	switch {
@@ -202,7 +203,8 @@ func (p *Plan) follow(request Request) (plan *Plan, ranges []Range, err error) {
 		Partitions: request.Partitions, Layout: request.Layout.or(p.Layout), Columns: p.Columns, Splits: []Split{},
 		Gaps: []Range{}, Next: map[string]map[int32]int64{}, Generation: p.Generation,
 	}
-	if plan.Version = plan.neededVersion(); plan.Layout.usesRegistry() {
+	plan.Version = plan.neededVersion()
+	if plan.Layout.usesRegistry() {
 		plan.Layout.NamedRegistry = plan.Layout.NamedRegistry || request.NamedRegistry
 	}
 	plan.Layout.ChoseZstd = p.Layout.ChoseZstd || p.Table != nil && request.Layout.Compression == zstd
@@ -220,7 +222,8 @@ func (p *Plan) follow(request Request) (plan *Plan, ranges []Range, err error) {
 			plan.Gaps = append(plan.Gaps, Range{Partition: r.Partition, From: r.From, To: wanted.LogStart})
 			r.From = wanted.LogStart
 		}
-		if next[r.Partition] = max(r.From, r.To); r.From < r.To {
+		next[r.Partition] = max(r.From, r.To)
+		if r.From < r.To {
 			ranges = append(ranges, r)
 		}
 	}

@@ -20,7 +20,8 @@ type planBucket struct {
 }
 
 func (b *planBucket) Get(ctx context.Context, key string, position int64, dst []byte) (int, error) {
-	if b.bytes += len(dst); b.before != nil {
+	b.bytes += len(dst)
+	if b.before != nil {
 		b.before()
 	}
 	return b.Bucket.Get(ctx, key, position, dst)

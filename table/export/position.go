@@ -191,7 +191,8 @@ func positionOf(table *iceberg.Table) (p position, guessed bool, err error) {
 func undoRolledBack(table *iceberg.Table, p position) (_ position, known bool, err error) {
 	main, oldest := map[int64]bool{}, int64(0)
 	for s := range table.Ancestors() {
-		if main[s.ID], oldest = true, s.SequenceNumber; s.ParentID != nil {
+		main[s.ID], oldest = true, s.SequenceNumber
+		if s.ParentID != nil {
 			main[*s.ParentID] = true
 		}
 	}

@@ -47,7 +47,8 @@ func TestEveryValueOfAnEvolvingSchemaIsInAColumnOrCounted(t *testing.T) {
 				}
 				w.export()
 				missing := w.checkValues(written)
-				if w.checkInOther(missing); missing > 0 && e.kind != format.JSON && !optsIn {
+				w.checkInOther(missing)
+				if missing > 0 && e.kind != format.JSON && !optsIn {
 					t.Errorf("%d valid values have no column; notes %q", missing, w.notes)
 				}
 				if t.Failed() {

@@ -183,7 +183,8 @@ func TestRecreatedTopicUpsertsWinOverNewerTimestampsOfTheEarlierOne(t *testing.T
 			w.put(0, "returns", "")
 			w.export()
 			w.recreate(3)
-			if w.clock = 10; emptyRun { // an import keeps the times of its events
+			w.clock = 10
+			if emptyRun { // an import keeps the times of its events
 				w.export()
 			}
 			w.put(2, "replaced", "new")

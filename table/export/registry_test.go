@@ -42,7 +42,8 @@ func checkOrders(t *testing.T, files [][]byte, want ...string) {
 			got = append(got, strings.TrimSpace(fmt.Sprintln(row.Key, row.N, row.Note, row.More, row.Other)))
 		}
 	}
-	if slices.Sort(got); !slices.Equal(got, want) {
+	slices.Sort(got)
+	if !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }

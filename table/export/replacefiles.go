@@ -136,7 +136,8 @@ func (t *Table) commitReplacement(ctx context.Context, r *replacement) error {
 		return err
 	}
 	change.Summary = overlay(summary, map[string]string{keyReplacement: id})
-	if change.Rewrite = r.repair == nil || r.repair.Moved == 0; r.repair != nil {
+	change.Rewrite = r.repair == nil || r.repair.Moved == 0
+	if r.repair != nil {
 		setMisfits(change, base, recounted(base, r.repair.Misfits))
 	}
 	table, err := iceberg.Update(ctx, t.Catalog, func(now *iceberg.Table) (*iceberg.Change, error) {

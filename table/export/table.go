@@ -148,7 +148,8 @@ func (t *Table) openPlan(ctx context.Context, key string) (*Plan, error) {
 func (t *Table) committed() (*Plan, error) {
 	properties := t.loaded.Properties
 	p, guessed, err := positionOf(t.loaded)
-	if t.guessed = guessed; err != nil || p.plan == "" && properties[keyVersion] == "" {
+	t.guessed = guessed
+	if err != nil || p.plan == "" && properties[keyVersion] == "" {
 		return nil, err
 	}
 	version := properties[keyVersion]
@@ -163,7 +164,8 @@ func (t *Table) committed() (*Plan, error) {
 		Table: &TablePlan{UUID: t.loaded.UUID, PlannedMs: p.plannedMs, Next: p.next},
 	}
 	err = json.Unmarshal([]byte(properties[keyLayout]), &last.Layout)
-	if err = cmp.Or(err, json.Unmarshal([]byte(properties[keyColumns]), &last.Columns)); len(last.Columns) > 0 {
+	err = cmp.Or(err, json.Unmarshal([]byte(properties[keyColumns]), &last.Columns))
+	if len(last.Columns) > 0 {
 		err = cmp.Or(err, last.Columns.Check())
 	}
 	if err == nil && version == strconv.Itoa(exclusionVersion) && !last.Layout.excludes() {

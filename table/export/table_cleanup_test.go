@@ -22,7 +22,8 @@ func (w *tableWorld) unreferenced() []string {
 	table, stored, used := w.table(), w.keys(""), map[string]bool{}
 	use := func(path string) {
 		key, _ := table.Storage.Key(path)
-		if used[key] = true; !slices.Contains(stored, key) {
+		used[key] = true
+		if !slices.Contains(stored, key) {
 			w.t.Fatalf("the table has lost %s", key)
 		}
 	}
@@ -104,7 +105,8 @@ func TestOrphanRemovalKeepsWhatIsNotItsOwnOrMayBeCommitted(t *testing.T) {
 		commits := 0
 		w.wrap = func(c iceberg.Catalog) iceberg.Catalog {
 			return hooked{c, func(commit func() error) error {
-				if commits++; commits != 2 {
+				commits++
+				if commits != 2 {
 					return commit()
 				}
 				// The merge is paused before its commit, while other runs leave the files as they are.
@@ -176,7 +178,8 @@ func TestADirectoryTableStopsOnceACatalogHasCommittedToIt(t *testing.T) {
 					t.Fatalf("the catalog's table has lost %s", key)
 				}
 			}
-			if time.Sleep(48 * time.Hour); err == nil || !strings.Contains(err.Error(), "--catalog") {
+			time.Sleep(48 * time.Hour)
+			if err == nil || !strings.Contains(err.Error(), "--catalog") {
 				t.Errorf("got %v, want the advice to use the catalog", err)
 			}
 		}

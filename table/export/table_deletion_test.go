@@ -81,7 +81,8 @@ func (s stamping) Load(ctx context.Context) (*iceberg.Table, error) {
 		return nil, err
 	}
 	metadata := *table.Metadata
-	if table.Metadata, metadata.LastUpdatedMs = &metadata, time.Now().UnixMilli(); s.loaded != nil {
+	table.Metadata, metadata.LastUpdatedMs = &metadata, time.Now().UnixMilli()
+	if s.loaded != nil {
 		s.loaded()
 	}
 	return table, nil

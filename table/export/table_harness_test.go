@@ -182,7 +182,8 @@ func (w *tableWorld) listed() (files []iceberg.DataFile, content [][]byte) {
 	for _, file := range files {
 		key, _ := table.Storage.Key(file.Path)
 		data, err := table.Storage.Read(w.t.Context(), key)
-		if must(w.t, err); int64(len(data)) != file.Size {
+		must(w.t, err)
+		if int64(len(data)) != file.Size {
 			w.t.Fatalf("%s has %d bytes, but is listed with %d", key, len(data), file.Size)
 		}
 		content = append(content, data)

@@ -104,7 +104,8 @@ func TestThePositionFollowsTheMainBranch(t *testing.T) {
 				w := newTableWorld(t, partitions)
 				for i := range 3 {
 					w.add(i%2, "a")
-					if w.export(); i != 1 {
+					w.export()
+					if i != 1 {
 						w.commitAsOther()
 					}
 				}

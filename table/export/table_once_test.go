@@ -59,7 +59,8 @@ func TestFilesThatOrphanRemovalTookAreWrittenAgain(t *testing.T) {
 	_, err := e.Table.Commit(t.Context(), plan)
 	rejected(t, err, "are not finished")
 	w.reads.Store(0)
-	if w.export(); w.reads.Load() != 1 {
+	w.export()
+	if w.reads.Load() != 1 {
 		t.Errorf("%d ranges were read again", w.reads.Load())
 	}
 	w.checkEachOnce()
@@ -201,7 +202,8 @@ func TestAPlanIsDroppedIfTheLogDivergesBeforeItsCommit(t *testing.T) {
 			w.elect(1, 1)
 			w.add(0, "c", "d")
 		}
-		if w.onRead = diverge; !whileReading {
+		w.onRead = diverge
+		if !whileReading {
 			w.onRead = nil
 			w.write()
 			diverge()
@@ -243,7 +245,8 @@ func TestATableWaitsAtHiddenRecordsUntilTheyAreBackOrGone(t *testing.T) {
 		w.add(0, "b", "c", "d")
 		w.add(1, "e")
 		hide := func() { w.logs[0].start, w.hidden = 3, []Range{{From: 1, To: 3}} }
-		if w.onRead = hide; !test.whileReading {
+		w.onRead = hide
+		if !test.whileReading {
 			hide()
 		}
 		result := w.export()

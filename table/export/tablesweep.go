@@ -142,7 +142,8 @@ func (t *Table) purge(ctx context.Context, note string) bool {
 	if err != nil || table.UUID != owner {
 		return false
 	}
-	if t.loaded = table; wasCommitted(table, plan) {
+	t.loaded = table
+	if wasCommitted(table, plan) {
 		return true
 	}
 	// The plan may have been committed by a snapshot that has expired. Its files are then listed in the oldest snapshot of

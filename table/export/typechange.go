@@ -84,7 +84,8 @@ func dataBytes(table *iceberg.Table) (size int64) {
 // It must be called before the plan is begun.
 func (e *Export) followSample(ctx context.Context, plan *Plan) error {
 	seen := plan.seen
-	if plan.seen = nil; seen == nil || e.Table == nil || !plan.Layout.followsValues() {
+	plan.seen = nil
+	if seen == nil || e.Table == nil || !plan.Layout.followsValues() {
 		return nil
 	}
 	for range maxRounds {
@@ -117,7 +118,8 @@ func (e *Export) follow(ctx context.Context, plan *Plan, seen *sampled, evidence
 			return true
 		}
 		reason, err := whyKept(ctx, table, plan, seen, wider)
-		if failure = errors.Join(failure, err); reason != "" {
+		failure = errors.Join(failure, err)
+		if reason != "" {
 			e.note("the column %s cannot become %s, because %s", pathOf(plan.Columns, wider.ID), datafile.TypeOf(&wider),
 				reason)
 		}

@@ -52,7 +52,8 @@ func (w *tableWorld) cells() (rows []map[string]json.RawMessage) {
 		for err := reader.Next(piece); err != io.EOF; err = reader.Next(piece) {
 			must(w.t, err)
 			must(w.t, reader.Decode(piece, func(row *rowfile.Row) error {
-				if position++; row.Err != nil || deleted.Has(position) {
+				position++
+				if row.Err != nil || deleted.Has(position) {
 					return row.Err
 				}
 				rows = append(rows, nil)
@@ -74,7 +75,8 @@ func (w *tableWorld) checkColumn(name, want string) {
 	if field := w.table().Schema().Find(name); field != nil {
 		got[0] = field.Type + ":"
 		for _, row := range w.cells() {
-			if got = append(got, string(row[name])); row[name] == nil || string(row[name]) == "null" {
+			got = append(got, string(row[name]))
+			if row[name] == nil || string(row[name]) == "null" {
 				got[len(got)-1] = "-"
 			}
 		}
@@ -116,7 +118,8 @@ func TestAFractionWidensItsColumnInOneCommit(t *testing.T) {
 	if s := after.Snapshots[1]; *s.SchemaID != after.CurrentSchemaID || s.Summary["operation"] != "replace" || len(after.Schemas) != 2 {
 		t.Errorf("the change is %+v", s)
 	}
-	if w.export(); w.table().MetadataLocation != after.MetadataLocation {
+	w.export()
+	if w.table().MetadataLocation != after.MetadataLocation {
 		t.Error("a run without records has committed")
 	}
 }
@@ -233,7 +236,8 @@ func TestARollbackPastChangesOfTypeIsRewrittenAgain(t *testing.T) {
 			w.put(0, fmt.Sprint(i), registry.Avro("events-value", avroField(kind))(fields{"v": value}))
 			w.export()
 		}
-		if w.rollBack(w.table().Snapshots[0]); compactsFirst {
+		w.rollBack(w.table().Snapshots[0])
+		if compactsFirst {
 			w.compactAsOther()
 		}
 		w.export()

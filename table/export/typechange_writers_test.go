@@ -16,7 +16,8 @@ func TestASecondColumnIsReportedUntilTheUserChoosesIt(t *testing.T) {
 	for _, owned := range []bool{false, true} {
 		w := newTableWorld(t, 1)
 		registry := w.useRegistry()
-		if w.request.Layout.RewriteMaxBytes, w.request.Layout.MaxMisfits = "10", "100"; owned {
+		w.request.Layout.RewriteMaxBytes, w.request.Layout.MaxMisfits = "10", "100"
+		if owned {
 			w.createAsOwner(iceberg.Field{Name: "v", Type: iceberg.Long})
 		}
 		w.add(0, registry.Avro("events-value", avroField(`"long"`))(fields{"v": 10}))
@@ -140,7 +141,8 @@ func TestAnErasureLeavesNoTraceInATableWhoseColumnHasChanged(t *testing.T) {
 		w.export()
 		w.put(0, secret, `{"n":"n/a"}`)
 		w.put(0, "c", `{"n":4.5,"p":"a"}`)
-		if w.export(); rolledBack {
+		w.export()
+		if rolledBack {
 			w.rollBack(w.table().Snapshots[0])
 		}
 		_, err := w.erase(w.bucket, w.order())

@@ -46,7 +46,8 @@ func (p *Plan) acceptsMode(l Layout) error {
 func (r Request) leavesRecords(position Marks) bool {
 	left := maps.Clone(position)
 	for _, wanted := range r.Wanted {
-		if delete(left, wanted.Partition); wanted.LogEnd < 0 || wanted.To < wanted.LogEnd {
+		delete(left, wanted.Partition)
+		if wanted.LogEnd < 0 || wanted.To < wanted.LogEnd {
 			return true
 		}
 	}
@@ -94,7 +95,8 @@ func (e *Export) upsert(ctx context.Context, plan *Plan) (Totals, error) {
 	}
 	u.checkKeyFields()
 	gaps := u.totals.Gaps
-	if u.totals.Add(Totals{Misfits: u.changes.TakeMisfits()}); err == nil {
+	u.totals.Add(Totals{Misfits: u.changes.TakeMisfits()})
+	if err == nil {
 		err = u.checkCompaction(ctx, current)
 	}
 	if err := e.checkRead(ctx, plan, Totals{Gaps: gaps}, err); err != nil {
@@ -165,7 +167,8 @@ func (u *upsertJob) begin(ctx context.Context) (current time.Time, _ error) {
 	if recreated { // the history describes the earlier topic's log
 		options.History = upsert.History{}
 	}
-	if u.changes = upsert.New(options); plan.Table.Previous == "" || recreated {
+	u.changes = upsert.New(options)
+	if plan.Table.Previous == "" || recreated {
 		return time.Now(), nil
 	}
 	return time.UnixMilli(before.plannedMs), nil
@@ -182,7 +185,8 @@ func (u *upsertJob) readPlan(ctx context.Context) error {
 		u.skipTo(r.Partition, r.To)
 		u.totals.Add(u.made.Totals)
 		u.Progress.Rows.Add(u.records)
-		if r.Bytes = 0; u.records < r.To-r.From && len(u.made.Gaps) == 0 {
+		r.Bytes = 0
+		if u.records < r.To-r.From && len(u.made.Gaps) == 0 {
 			u.sparse = append(u.sparse, r)
 		}
 		if u.made.Dead > 0 {
@@ -223,7 +227,8 @@ func (u *upsertJob) readRanges(ctx context.Context, ranges []Range, done func(Ra
 	next := 0
 	for read, err := range limit.Ordered(ctx, limit.Window[Range]{Items: 1 + u.Overlap}, limit.Each(ranges), u.open) {
 		r := ranges[next]
-		if next, u.records, u.next = next+1, 0, r.From; err == nil {
+		next, u.records, u.next = next+1, 0, r.From
+		if err == nil {
 			err = u.read(r, func(visit func(record.Batch, Range) error) ([]Range, error) {
 				return read(func(batch record.Batch, wanted Range) error {
 					u.transactional = u.transactional && batch.BaseOffset() > u.next

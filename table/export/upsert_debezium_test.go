@@ -173,7 +173,8 @@ func TestARemovalOutlastsItsRunUntilAnErasure(t *testing.T) {
 	w.export()
 	w.checkState()
 	_, err := w.process(w.bucket).Erase(t.Context(), w.wanted(), Erasure{ID: "e", Selects: func(int32, int64, []byte) bool { return true }})
-	if must(t, err); string(w.files(".json")[w.keys("_firn/upserts-")[0]]) != `{"forgotten":101}` {
+	must(t, err)
+	if string(w.files(".json")[w.keys("_firn/upserts-")[0]]) != `{"forgotten":101}` {
 		t.Error("the hash of the key stays")
 	}
 }

@@ -22,7 +22,8 @@ func TestALateRunKeepsTheRowsWhoseRecordsTheLogHasLost(t *testing.T) {
 			w.export()
 			w.elect(1_000, 1)
 			w.logs[0].end += 100 // a restore skips offsets
-			if w.put(0, "deleted", "v"); exportsInTime {
+			w.put(0, "deleted", "v")
+			if exportsInTime {
 				w.export()
 			}
 			w.put(0, "deleted", "")
@@ -30,7 +31,8 @@ func TestALateRunKeepsTheRowsWhoseRecordsTheLogHasLost(t *testing.T) {
 			time.Sleep(25 * time.Hour)
 			w.put(0, "new", "v")
 			result := w.export()
-			if w.checkState(); len(result.Gaps) == 0 {
+			w.checkState()
+			if len(result.Gaps) == 0 {
 				t.Error("no gap is reported, although an expired tombstone may have been for the lost key")
 			}
 		})

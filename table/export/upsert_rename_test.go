@@ -79,7 +79,8 @@ func TestUpsertsFollowARenamedKeyField(t *testing.T) {
 			w.checkRekeyed(0)
 
 			forms, _, err := TableKeys(t.Context(), w.request.Layout, w.registry, "events", [][]byte{[]byte(code(2))})
-			if must(t, err); !slices.Contains(strings.Fields(strings.Trim(fmt.Sprintf("%s", forms), "[]")), `{"id":2,"m":7}`) {
+			must(t, err)
+			if !slices.Contains(strings.Fields(strings.Trim(fmt.Sprintf("%s", forms), "[]")), `{"id":2,"m":7}`) {
 				t.Errorf("an erasure looks only for %s", forms)
 			}
 		})

@@ -39,7 +39,8 @@ func (w *keyedWorld) put(partition int, key, value string) {
 	orNull := func(text string) []byte { return append([]byte(nil), text...) }
 	w.clock++
 	w.batch(partition, record.PlainProducer(), func(b *record.Builder) { b.Append(w.clock, orNull(key), orNull(value)) })
-	if w.model[key] = value; key == "" || value == "" {
+	w.model[key] = value
+	if key == "" || value == "" {
 		delete(w.model, key)
 	}
 }
@@ -176,7 +177,8 @@ func TestATombstoneThatCompactionMayHaveRemoved(t *testing.T) {
 				if test.gap {
 					w.model["gone"] = "v"
 				}
-				if w.checkState(); test.gap != slices.Equal(result.Gaps, []Range{{From: 2, To: 5}}) || result.Dead > 0 || len(w.files(".jsonl")) != 1 {
+				w.checkState()
+				if test.gap != slices.Equal(result.Gaps, []Range{{From: 2, To: 5}}) || result.Dead > 0 || len(w.files(".jsonl")) != 1 {
 					t.Errorf("got %+v", result)
 				}
 			})
@@ -201,7 +203,8 @@ func TestAModeThatCannotWorkIsRejected(t *testing.T) {
 		w.put(0, "k", `{"n":1}`)
 		change(&w.request)
 		_, err := w.try(w.bucket)
-		if rejected(t, err, want); len(w.keys("")) > 0 {
+		rejected(t, err, want)
+		if len(w.keys("")) > 0 {
 			t.Errorf("%s: it has written %v", want, w.keys(""))
 		}
 	}
@@ -248,11 +251,13 @@ func TestConnectSchemasEvolve(t *testing.T) {
 		}
 	}
 	schema, err := datafile.Columns(table.table().Schema().Fields)
-	if must(t, err); schema[0].Type != "long" || schema[len(schema)-1].Type != "date" {
+	must(t, err)
+	if schema[0].Type != "long" || schema[len(schema)-1].Type != "date" {
 		t.Errorf("the table has %+v", schema)
 	}
 	last, err := Ledger{Bucket: directory.bucket}.Newest(t.Context())
-	if must(t, err); last.Columns[0].Type != "int" || last.Columns[len(last.Columns)-1].Name != "day_2" {
+	must(t, err)
+	if last.Columns[0].Type != "int" || last.Columns[len(last.Columns)-1].Name != "day_2" {
 		t.Errorf("the directory has %+v", last.Columns)
 	}
 }

@@ -58,7 +58,8 @@ func TestAnOvertakenRunDoesNotRestoreTheHashOfAnErasedKey(t *testing.T) {
 		_, err := w.process(w.bucket).Erase(t.Context(), w.wanted(), Erasure{ID: "e", Selects: func(int32, int64, []byte) bool { return true }})
 		must(t, err)
 	}})
-	if must(t, err); strings.Contains(string(stored()), erased) {
+	must(t, err)
+	if strings.Contains(string(stored()), erased) {
 		t.Error("the hash of the key is back")
 	}
 	w.checkState()

@@ -156,7 +156,8 @@ func (u *upsertJob) readKeys(ctx context.Context) error {
 		}
 		sparse = false
 		if err := u.readRanges(ctx, ranges, func(r Range) error {
-			if sparse = sparse || u.records < r.To-r.From; len(u.made.Gaps) > 0 {
+			sparse = sparse || u.records < r.To-r.From
+			if len(u.made.Gaps) > 0 {
 				return fmt.Errorf("%s were deleted while the topic was read again: repeat the export", u.made.Gaps[0])
 			}
 			return nil

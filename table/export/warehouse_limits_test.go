@@ -39,7 +39,8 @@ func TestPropertiesProtectFilesInTheRunThatSetsThem(t *testing.T) {
 			w.add(0, `{"n":1}`)
 			w.export()
 		}
-		if w.add(0, `{"n":1,"added":2}`); resumed {
+		w.add(0, `{"n":1,"added":2}`)
+		if resumed {
 			w.write()
 		}
 		before := w.files(".metadata.json")

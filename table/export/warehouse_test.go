@@ -43,7 +43,8 @@ func TestWarehousesGetTheTypesAndMetadataThatTheyRequire(t *testing.T) {
 	check(iceberg.Field{Type: iceberg.Struct, Children: table.Schema().Fields})
 	for _, s := range table.Snapshots {
 		list, err := table.Storage.Manifests(t.Context(), s)
-		if must(t, err); s.Summary["total-records"] != "2" || slices.ContainsFunc(list, func(m iceberg.Manifest) bool { return m.Partitions == nil }) {
+		must(t, err)
+		if s.Summary["total-records"] != "2" || slices.ContainsFunc(list, func(m iceberg.Manifest) bool { return m.Partitions == nil }) {
 			t.Errorf("Redshift rejects %+v with %+v", s, list)
 		}
 	}

@@ -77,7 +77,8 @@ func decodeAvro(data []byte, skipped []int, visit func(record) error) error {
 	readerSchema := func(r *ocf.Reader) (*avro.Schema, error) {
 		var schema any
 		err := json.Unmarshal(r.Metadata()["avro.schema"], &schema)
-		if root = shapeOf(schema, map[string]*shape{}); err != nil || len(skipped) == 0 {
+		root = shapeOf(schema, map[string]*shape{})
+		if err != nil || len(skipped) == 0 {
 			return nil, err
 		}
 		dropFields(schema, skipped)

@@ -143,7 +143,8 @@ func TestALoadReadsLittleOfAVersionThatItKnows(t *testing.T) {
 		reader := open(objectstoretest.NewFaulty(bucket, func(c objectstoretest.Call, _ objectstoretest.Fault) { read += c.Bytes }))
 		table := must(reader.Load(t.Context()))
 		first := read
-		if must(reader.Load(t.Context())); read-first > first/4 {
+		must(reader.Load(t.Context()))
+		if read-first > first/4 {
 			t.Errorf("the first load read %d bytes, and the second %d", first, read-first)
 		}
 		// Another table takes its place, with a version of the same number and size.

@@ -135,7 +135,8 @@ func rewriteManifests(ctx context.Context, catalog Catalog, table *Table) (_ *Ta
 					entries += int(m.AddedFiles + m.ExistingFiles)
 				}
 			}
-			if more = entries >= maxEntries; len(change.MergeManifests) == 0 {
+			more = entries >= maxEntries
+			if len(change.MergeManifests) == 0 {
 				return nil, err
 			}
 			return change, nil

@@ -82,7 +82,8 @@ func (t Tuple) Split() (values []Value) {
 		if size <= 0 || v.Kind > BytesKind {
 			return nil
 		}
-		if rest = rest[1+size:]; v.Kind == BytesKind {
+		rest = rest[1+size:]
+		if v.Kind == BytesKind {
 			if n < 0 || n > int64(len(rest)) {
 				return nil
 			}
@@ -116,7 +117,8 @@ func (t Tuple) MarshalText() ([]byte, error) { return hex.AppendEncode(nil, []by
 // UnmarshalText implements encoding.TextUnmarshaler.
 func (t *Tuple) UnmarshalText(text []byte) error {
 	data, err := hex.AppendDecode(nil, text)
-	if *t = Tuple(data); err == nil && len(data) > 0 && t.Split() == nil {
+	*t = Tuple(data)
+	if err == nil && len(data) > 0 && t.Split() == nil {
 		return errors.New("invalid partition values")
 	}
 	return err

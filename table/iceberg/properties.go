@@ -36,7 +36,8 @@ func (m *Metadata) SharesFiles() bool { return m.disables(PropertyGC) }
 func (m *Metadata) previousVersions() (listed, kept int) {
 	text, set := m.Properties[PropertyPreviousVersions]
 	n, err := strconv.ParseInt(text, 10, 32)
-	if listed = max(int(n), keptVersions); set && err != nil || m.SharesFiles() || m.disables(PropertyDeleteVersions) {
+	listed = max(int(n), keptVersions)
+	if set && err != nil || m.SharesFiles() || m.disables(PropertyDeleteVersions) {
 		return listed, allVersions
 	}
 	return listed, listed

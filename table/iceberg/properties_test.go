@@ -25,7 +25,8 @@ func TestPropertiesDecideHowManyVersionsStay(t *testing.T) {
 		if _, err := open(bucket).Commit(t.Context(), stale, Commit{}); !errors.Is(err, ErrConflict) {
 			t.Errorf("%v: a stale writer gets %v", test, err)
 		}
-		if must(WithProperties(t.Context(), catalog, table, map[string]string{test.name: ""})); test.want > 11 {
+		must(WithProperties(t.Context(), catalog, table, map[string]string{test.name: ""}))
+		if test.want > 11 {
 			if sizes, _, _ := catalog.versions(t.Context(), 0); len(sizes) != 11 {
 				t.Errorf("%v: %d versions without the property", test, len(sizes))
 			}
@@ -52,7 +53,8 @@ func TestPropertiesThatKeepAllVersionsDoNotMakeCommitsListThem(t *testing.T) {
 	must(WithProperties(t.Context(), catalog, must(catalog.Load(t.Context())), map[string]string{PropertyGC: "false"}))
 	advance(t, catalog, 430)
 	bucket.listed = 0
-	if advance(t, catalog, 1); bucket.listed > 60 {
+	advance(t, catalog, 1)
+	if bucket.listed > 60 {
 		t.Errorf("a load and a commit list %d versions", bucket.listed)
 	}
 	for _, hint := range []int{433, 425, 300, 1, 900} {

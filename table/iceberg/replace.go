@@ -15,7 +15,8 @@ func (t *Table) Replace(types map[int]string) (_ *Table, ids map[int]int) {
 		fields = slices.Clone(fields)
 		for i := range fields {
 			f := &fields[i]
-			if f.Children = replace(f.Children); types[f.ID] != "" {
+			f.Children = replace(f.Children)
+			if types[f.ID] != "" {
 				lastID++
 				ids[f.ID] = lastID
 				f.Type, f.ID = types[f.ID], lastID

@@ -86,7 +86,8 @@ func (s *Storage) eachEntry(ctx context.Context, list []Manifest, scan Scan, vis
 	fetch := func(ctx context.Context, m Manifest) (fetched, error) { return s.fetch(ctx, m, scan.Stats) }
 	at := -1
 	for f, err := range limit.Ordered(ctx, window, limit.Each(list), fetch) {
-		if at++; scan.SkipMissing && IsMissing(err) {
+		at++
+		if scan.SkipMissing && IsMissing(err) {
 			continue
 		}
 		if err == nil {
@@ -179,7 +180,8 @@ func (s *Storage) remember(path string, d *decoded, policy cachePolicy) {
 		}
 	}
 	full := func() bool { return s.cached+d.weight > maxCachedEntries }
-	if forget(path); policy == cacheAlways && full() {
+	forget(path)
+	if policy == cacheAlways && full() {
 		// Evict the oldest first: firn's manifest names sort by creation time.
 		for _, other := range slices.Sorted(maps.Keys(s.manifests)) {
 			if full() {

@@ -24,7 +24,8 @@ func (s *Schema) Sources() []Field { return appendSources(nil, "", s.Fields) }
 func appendSources(sources []Field, prefix string, fields []Field) []Field {
 	for _, f := range fields {
 		f.Name = prefix + f.Name
-		if sources = append(sources, f); f.Type == Struct {
+		sources = append(sources, f)
+		if f.Type == Struct {
 			sources = appendSources(sources, f.Name+".", f.Children)
 		}
 	}
@@ -152,7 +153,8 @@ func (m *Metadata) applyToSpecs(u TableUpdate) (err error) {
 		*m.Spec(u.Spec.ID) = *u.Spec
 		m.rawSpecs, err = json.Marshal(m.Specs)
 	case u.Action == SetDefaultSpec && u.SpecID != nil:
-		if m.DefaultSpecID = *u.SpecID; *u.SpecID == lastAdded {
+		m.DefaultSpecID = *u.SpecID
+		if *u.SpecID == lastAdded {
 			m.DefaultSpecID = m.Specs[len(m.Specs)-1].ID
 		}
 	default:

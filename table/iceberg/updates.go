@@ -160,7 +160,8 @@ func (m *Metadata) apply(u TableUpdate, removed map[int64]bool) (err error) {
 	case u.Action == AddSchema && u.Schema != nil:
 		m.Schemas, m.LastColumnID = append(m.Schemas, *u.Schema), max(m.LastColumnID, highestID(u.Schema.Fields))
 	case u.Action == SetCurrentSchema && u.SchemaID != nil:
-		if m.CurrentSchemaID = *u.SchemaID; *u.SchemaID == lastAdded {
+		m.CurrentSchemaID = *u.SchemaID
+		if *u.SchemaID == lastAdded {
 			m.CurrentSchemaID = m.Schemas[len(m.Schemas)-1].ID
 		}
 	case u.Action == AddSnapshot && u.Snapshot != nil:
@@ -172,7 +173,8 @@ func (m *Metadata) apply(u TableUpdate, removed map[int64]bool) (err error) {
 		m.Snapshots, m.LastSequenceNumber = append(m.Snapshots, &snapshot), snapshot.SequenceNumber
 		m.LastUpdatedMs = max(m.LastUpdatedMs, snapshot.TimestampMs)
 	case u.Action == SetRef && u.Ref != nil:
-		if m.Refs[u.RefName] = *u.Ref; u.RefName == Main {
+		m.Refs[u.RefName] = *u.Ref
+		if u.RefName == Main {
 			m.snapshotLog = append(m.snapshotLog, snapshotLogEntry{TimestampMs: m.LastUpdatedMs, SnapshotID: u.SnapshotID})
 		}
 	case u.Action == RemoveSnapshots:

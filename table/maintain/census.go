@@ -68,7 +68,8 @@ func selectFiles(ctx context.Context, t *iceberg.Table, list []iceberg.Manifest,
 	if err := t.Storage.EachFile(ctx, s.data, iceberg.Scan{}, c.seeData); err != nil {
 		return nil, err
 	}
-	if c.chooseData(s); after == 0 { // after a partial scan, a delete file's data file may be in an unread manifest
+	c.chooseData(s)
+	if after == 0 { // after a partial scan, a delete file's data file may be in an unread manifest
 		c.chooseDangling(s)
 	}
 	return s, nil

@@ -21,7 +21,8 @@ func TestManifestsAreReadInParallel(t *testing.T) {
 			catalog := iceberg.NewDirectory(iceberg.NewStorage("s3://lake/t", objectstoretest.NewFaulty(w.memory, nil,
 				objectstoretest.Rule{When: objectstoretest.Always(), Then: objectstoretest.Delay(roundTrip)})))
 			table, began := must(catalog.Load(t.Context())), time.Now()
-			if work(catalog, table); time.Since(began) > time.Duration(most)*roundTrip {
+			work(catalog, table)
+			if time.Since(began) > time.Duration(most)*roundTrip {
 				t.Errorf("%s takes %d round trips", what, time.Since(began)/roundTrip)
 			}
 		}

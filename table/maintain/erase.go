@@ -246,14 +246,16 @@ func (e *eraser) filterSome(ctx context.Context, w *rewrite, files []iceberg.Dat
 		return filtered{f, erased, rest}, err
 	}
 	for r, err := range limit.Ordered(ctx, window, some, filter) {
-		if w.outputs = append(w.outputs, r.rest...); r.erased > 0 && !w.base.Writable(r.file.SpecID) {
+		w.outputs = append(w.outputs, r.rest...)
+		if r.erased > 0 && !w.base.Writable(r.file.SpecID) {
 			err = fmt.Errorf("%s has a partitioning that firn cannot write: rewrite it with the engine that added it",
 				r.file.Path)
 		}
 		if failure = cmp.Or(failure, err); failure != nil {
 			continue
 		}
-		if e.clean[r.file.Path] = r.erased == 0; r.erased > 0 {
+		e.clean[r.file.Path] = r.erased == 0
+		if r.erased > 0 {
 			w.inputs[r.file.Path], rows, bytes = true, rows+r.erased, bytes+r.file.Size
 		}
 	}
@@ -290,7 +292,8 @@ func (e *eraser) forget(ctx context.Context, orphans []string) error {
 		}
 		kept := map[int64]bool{}
 		for s := range t.Ancestors() {
-			if kept[s.ID] = true; s.ID == sealed.ID {
+			kept[s.ID] = true
+			if s.ID == sealed.ID {
 				return slices.DeleteFunc(slices.Clone(t.Snapshots), func(s *iceberg.Snapshot) bool { return kept[s.ID] }), nil
 			}
 		}

@@ -151,7 +151,8 @@ func CheckGrowth(t *iceberg.Table) error {
 func heldSnapshots(m *iceberg.Metadata, ages map[int64]int64, maxAge, minCount, needed int64) map[int64]bool {
 	held := map[int64]bool{}
 	for name, ref := range m.Refs {
-		if held[ref.SnapshotID] = true; ref.Type == iceberg.Tag {
+		held[ref.SnapshotID] = true
+		if ref.Type == iceberg.Tag {
 			continue
 		}
 		history := slices.Collect(m.AncestorsOf(m.Snapshot(ref.SnapshotID)))

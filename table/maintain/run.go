@@ -82,7 +82,8 @@ func (r *run) update(ctx context.Context, decide func(*iceberg.Table) (*iceberg.
 		if change == nil || err != nil {
 			return nil, err
 		}
-		if change.Rewrite = true; r.Summary != nil {
+		change.Rewrite = true
+		if r.Summary != nil {
 			change.Summary, err = r.Summary(t)
 		}
 		return change, err

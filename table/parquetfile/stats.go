@@ -48,7 +48,8 @@ func StatsOf(footer *format.FileMetaData) Stats {
 			rest = walk(rest, repeated)
 		}
 		if element.NumChildren.V == 0 {
-			if leaf++; !repeated && element.FieldID != 0 && hasStats(leaf-1, element.Name) {
+			leaf++
+			if !repeated && element.FieldID != 0 && hasStats(leaf-1, element.Name) {
 				stats.Columns = append(stats.Columns, columnStats(element, footer.RowGroups, leaf-1))
 			}
 		}

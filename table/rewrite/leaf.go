@@ -174,7 +174,8 @@ func (l *leaf) fill(row int64) (err error) {
 		if err != nil && !errors.Is(err, io.EOF) {
 			return err
 		}
-		if l.ahead = l.buffer[:n]; n == 0 || err != nil {
+		l.ahead = l.buffer[:n]
+		if n == 0 || err != nil {
 			l.values = nil
 		}
 	}

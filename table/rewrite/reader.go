@@ -154,7 +154,8 @@ func (r *Reader) Read(row int64, first, end int, rows *columns.Rows) (err error)
 	for index := first; index < end; index++ {
 		l := &r.leaves[index]
 		if l.source == nil {
-			if rows.Put(index, columns.Cell{}); l.fault != nil {
+			rows.Put(index, columns.Cell{})
+			if l.fault != nil {
 				return l.fault
 			}
 			continue
@@ -176,7 +177,8 @@ func (r *Reader) Read(row int64, first, end int, rows *columns.Rows) (err error)
 
 // step consumes a value, and reports whether its row has another.
 func (r *Reader) step(l *leaf) (more bool, err error) {
-	if l.ahead = l.ahead[1:]; l.repeated {
+	l.ahead = l.ahead[1:]
+	if l.repeated {
 		if err := l.fill(0); err != nil && (!errors.Is(err, io.EOF) || r.object.err != nil) {
 			return false, err
 		}

@@ -107,7 +107,8 @@ func (r *Repair) Survey(ctx context.Context, table *iceberg.Table, data []iceber
 			if moved && r.CountOnly {
 				r.Misfits = columns.AddMisfit(r.Misfits, columns.Misfit{Field: columns.OtherFields, Values: 1, Fits: columns.JSON})
 			}
-			if changes = changes || moved; kinds != 0 && see != nil {
+			changes = changes || moved
+			if kinds != 0 && see != nil {
 				see(Leftover{
 					Other: rows.Bytes(cell(columns.Other)), Kinds: kinds,
 					Partition: int32(cell(columns.Partition).Bits), Offset: int64(cell(columns.Offset).Bits),

@@ -57,7 +57,8 @@ func Replace(table *iceberg.Table, wider ...columns.Column) (next *iceberg.Table
 	if err != nil {
 		return nil, nil, err
 	}
-	if replaced.Sequence = table.LastSequenceNumber + 1; replaced.Former == nil {
+	replaced.Sequence = table.LastSequenceNumber + 1
+	if replaced.Former == nil {
 		replaced.Former = map[int]*columns.Column{}
 	}
 	types := map[int]string{}

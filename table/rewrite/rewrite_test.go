@@ -69,7 +69,8 @@ func cells(rows *columns.Rows, schema columns.Schema) (all []string) {
 	var walk func(columns.Schema)
 	walk = func(s columns.Schema) {
 		for _, c := range s {
-			if walk(c.Children); len(c.Children) > 0 {
+			walk(c.Children)
+			if len(c.Children) > 0 {
 				continue
 			}
 			for _, cell := range rows.Leaves[leaf].Cells {
@@ -231,7 +232,8 @@ func TestAFailedRequestIsNeverTheEndOfAColumn(t *testing.T) {
 		})
 		got, err := readAll(t, iceberg.NewStorage(storage.Location, faulty), file, schema, 1)
 		if err == nil {
-			if equal(t, got, expected(t, schema, values, 1)); n < 4 {
+			equal(t, got, expected(t, schema, values, 1))
+			if n < 4 {
 				t.Errorf("only %d requests could fail", n-1)
 			}
 			return

@@ -53,7 +53,8 @@ func (r Rewriter) NewWriter(storage *iceberg.Storage, schema columns.Schema) (*W
 
 // EndRow completes the row that was just added to Rows. It may write out the buffered rows and upload a full file.
 func (w *Writer) EndRow(ctx context.Context) error {
-	if w.Rows.Count++; w.Rows.Count < lotRows && w.Rows.Size() < parquetfile.LotBytes {
+	w.Rows.Count++
+	if w.Rows.Count < lotRows && w.Rows.Size() < parquetfile.LotBytes {
 		return nil
 	}
 	if err := w.writeRows(ctx); err != nil || w.file.Size() < fileBytes && w.room > 0 {

@@ -122,7 +122,8 @@ func (f *avroFile) next() (*columns.Tree, error) {
 		if err == io.EOF {
 			return nil, err
 		}
-		if f.blocks++; err == nil {
+		f.blocks++
+		if err == nil {
 			err = f.readBlock()
 		}
 		if err != nil {

@@ -42,7 +42,8 @@ func TestAvroFilesOfApacheComeBack(t *testing.T) {
 		t.Run(codec+" in gzip", textCase{content: packed(gzip.NewWriter, file), rows: want, options: Options{Cache: cache}}.run)
 		r, err := Open(iotest.OneByteReader(strings.NewReader(file)), Options{})
 		rows, err := describeRows(r, err, func(row *Row) string { return string(row.Value) })
-		if expectRows(t, rows, err, want, ""); r.Format != Avro || r.Unit() != "row" {
+		expectRows(t, rows, err, want, "")
+		if r.Format != Avro || r.Unit() != "row" {
 			t.Errorf("the format is %s, in units of a %s", r.Format, r.Unit())
 		}
 	}

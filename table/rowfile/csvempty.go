@@ -43,7 +43,8 @@ func (e *emptyRows) split(text []byte, whole bool) cut {
 	if line > e.headerEnd && next.size == len(text) && e.table.isCutOff(text, next) {
 		return cut{}
 	}
-	if e.line += next.count; next.size == 0 || line <= e.headerEnd {
+	e.line += next.count
+	if next.size == 0 || line <= e.headerEnd {
 		return next
 	}
 	row := bytes.TrimRight(text[:next.size], "\r\n")

@@ -36,7 +36,8 @@ var errBackslashQuote = errors.New(`it has \" within quotes: if that is a quote,
 func (s sample) dialect(delimiter byte, options *Options) dialect {
 	d := dialect{delimiter: delimiter, keepSpaces: options.KeepSpaces, escape: options.Escape}
 	if d.escape == EscapeBackslash {
-		if d.escape = EscapeSpark; delimiter == '\t' && !hasEscapedQuote(s.text) {
+		d.escape = EscapeSpark
+		if delimiter == '\t' && !hasEscapedQuote(s.text) {
 			d.escape = EscapePostgres
 		}
 	}

@@ -103,7 +103,8 @@ func countKinds(name []byte, at int, rows []sampleRow) (c kinds) {
 			continue
 		}
 		text := row.cells[at].text
-		switch c.values++; {
+		c.values++
+		switch {
 		case bytes.Equal(text, name):
 			c.same++
 		case isTyped(text):

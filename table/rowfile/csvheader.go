@@ -74,7 +74,8 @@ func usualWidth(rows []sampleRow) (width, count int) {
 	}
 	counts := map[int]int{}
 	for _, row := range rows {
-		if counts[len(row.cells)]++; counts[len(row.cells)] > count {
+		counts[len(row.cells)]++
+		if counts[len(row.cells)] > count {
 			width, count = len(row.cells), counts[len(row.cells)]
 		}
 	}

@@ -120,7 +120,8 @@ func (t *table) takeSample(rows []sampleRow) {
 }
 
 func (s *columnSample) addNumber(text []byte) {
-	if s.numbers++; mayMarkThousands(text) {
+	s.numbers++
+	if mayMarkThousands(text) {
 		s.thousands++
 	} else if bytes.IndexByte(text, '.') >= 0 {
 		s.fractions++

@@ -43,12 +43,14 @@ func (d dialect) split(text []byte, whole bool) cut {
 		case end == len(text) && !whole && len(text) <= MaxRowBytes:
 			return cut{}
 		case closing != jsonscan.Invalid:
-			if at = end; closing >= next.size {
+			at = end
+			if closing >= next.size {
 				next.count += int64(countLines(text[next.size-1 : closing]))
 				next.size = lineEnd(text, end, whole)
 			}
 		case d.delimiter != '\t': // most TSV writers do not escape quotes
-			if next.err, at = errQuote, next.size; d.escape == "" && hasEscapedQuote(text[:next.size]) {
+			next.err, at = errQuote, next.size
+			if d.escape == "" && hasEscapedQuote(text[:next.size]) {
 				next.err = errBackslashQuote
 			}
 		}

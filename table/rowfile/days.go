@@ -34,7 +34,8 @@ func OpenDays(names []string, open func(name string) (RandomAccess, error), opti
 		} else {
 			d.close()
 		}
-		if merged.current = nil; err == nil {
+		merged.current = nil
+		if err == nil {
 			merged.insert(d)
 		} else if err != io.EOF {
 			return nil, fmt.Errorf("%s: %w", name, err)
@@ -70,7 +71,8 @@ func (m *days) next(p *Piece) (row rawRow, err error) {
 			return row, fmt.Errorf("%s: %w", m.current.name, err)
 		}
 	}
-	if m.current = nil; len(m.waiting) == 0 {
+	m.current = nil
+	if len(m.waiting) == 0 {
 		return row, io.EOF
 	}
 	last := len(m.waiting) - 1
@@ -91,11 +93,13 @@ func (m *days) start(d *day) (err error) {
 	if err := d.advance(); err != nil {
 		return err
 	}
-	if m.open++; m.open <= maxOpenDays {
+	m.open++
+	if m.open <= maxOpenDays {
 		return nil
 	}
 	spooled, err := m.spool.add(d.rows)
-	if m.release(d); err != nil {
+	m.release(d)
+	if err != nil {
 		return err
 	}
 	d.spooled = spooled

@@ -55,7 +55,8 @@ func TestOverlappingDaysKeepFewFilesOpen(t *testing.T) {
 	var p Piece
 	for err = r.Next(&p); err == nil; err = r.Next(&p) {
 		r.Decode(&p, func(row *Row) error {
-			if row.Record.Timestamp = row.Record.Timestamp.UTC(); !reflect.DeepEqual(row.Record, want[0]) {
+			row.Record.Timestamp = row.Record.Timestamp.UTC()
+			if !reflect.DeepEqual(row.Record, want[0]) {
 				t.Fatalf("got %.50v, want %.50v", row.Record, want[0])
 			}
 			want = want[1:]

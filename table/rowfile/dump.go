@@ -103,7 +103,8 @@ func (row *Row) Lacks(name string, index int) bool {
 
 // pickInValue makes value the row's value, and picks the fields from it. All fields of a tombstone are null.
 func (p picker) pickInValue(value []byte, row *Row) error {
-	if row.Value = value; value != nil && len(p) > 0 && !p.pick(bytes.TrimSpace(value), row.Fields) {
+	row.Value = value
+	if value != nil && len(p) > 0 && !p.pick(bytes.TrimSpace(value), row.Fields) {
 		return errNoFields
 	}
 	return nil

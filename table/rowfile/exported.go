@@ -213,7 +213,8 @@ func appendMerged(dst, first, second []byte) []byte {
 
 // decodeRecord picks fields from the value of an exported record.
 func (p picker) decodeRecord(_ *Piece, raw *rawRow, row *Row) error {
-	if row.Value = raw.text; len(p) > 0 && !p.pick(bytes.TrimSpace(raw.text), row.Fields) {
+	row.Value = raw.text
+	if len(p) > 0 && !p.pick(bytes.TrimSpace(raw.text), row.Fields) {
 		return errNoFields
 	}
 	return nil

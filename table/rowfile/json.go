@@ -108,7 +108,8 @@ func (r *Reader) noteOuterObject(text []byte) {
 		if value[0] == '[' && (string(name) == `"columns"` || string(name) == `"data"`) {
 			split++
 		}
-		if members++; alike < members-1 { // the columns of a table would all be alike
+		members++
+		if alike < members-1 { // the columns of a table would all be alike
 			return
 		}
 		outline := outlineOf(value)
@@ -214,7 +215,8 @@ func valueEnd(text []byte) int {
 		case '{', '[':
 			depth++
 		case '}', ']':
-			if depth--; depth <= 0 {
+			depth--
+			if depth <= 0 {
 				return max(at+1+depth, 1)
 			}
 		case ',', '\n':

@@ -86,7 +86,8 @@ func (f *parquetFile) advance() error {
 		if errors.Is(err, parquet.ErrCorrupted) {
 			return fmt.Errorf("the Parquet file is corrupt: %w", err)
 		}
-		if f.ended = errors.Is(err, io.EOF) || n == 0; err != nil && !errors.Is(err, io.EOF) {
+		f.ended = errors.Is(err, io.EOF) || n == 0
+		if err != nil && !errors.Is(err, io.EOF) {
 			return fmt.Errorf("read Parquet: %w", err)
 		}
 		f.ahead = f.buffer[:n]
@@ -124,7 +125,8 @@ func (r *Reader) openParquet(in RandomAccess) error {
 	}
 	r.closers = append(r.closers, file)
 	if r.sink != nil {
-		if file.exported = nil; r.sink.keys {
+		file.exported = nil
+		if r.sink.keys {
 			r.options.Fields = []string{"key"} // the sink wraps each key in this field
 		}
 	}

@@ -115,7 +115,8 @@ func (s *sequentialPages) ReadPage() (parquet.Page, error) {
 		if level == 0 {
 			s.rowValues = 0
 		}
-		if s.rowValues++; s.rowValues > maxRowValues {
+		s.rowValues++
+		if s.rowValues > maxRowValues {
 			parquet.Release(page)
 			return nil, errManyValues
 		}

@@ -36,7 +36,8 @@ func chunkSources(in RandomAccess, stored []format.ColumnChunk) []io.ReaderAt {
 		whole = &readAhead{in: in, end: last, step: int(size)}
 	}
 	for i := range stored {
-		if sources[i] = whole; whole == nil {
+		sources[i] = whole
+		if whole == nil {
 			share := min(float64(stored[i].MetaData.TotalCompressedSize)/float64(last-first), 1)
 			sources[i] = &readAhead{in: in, end: ends[i], step: int(share * groupReadAhead)}
 		}

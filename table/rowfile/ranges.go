@@ -65,7 +65,8 @@ func (r *readAhead) ReadAt(p []byte, position int64) (n int, err error) {
 		r.buffer = make([]byte, size)
 	}
 	size, err = r.in.ReadAt(r.buffer[:size], position)
-	if r.start, r.buffer = position, r.buffer[:size]; size >= len(p) {
+	r.start, r.buffer = position, r.buffer[:size]
+	if size >= len(p) {
 		err = nil
 	}
 	return n + copy(p, r.buffer), err

@@ -79,7 +79,8 @@ func TestRangesOfFewDaysAreOpenedOnceAndClosed(t *testing.T) {
 			return opened[len(opened)-1], nil
 		}, Options{})
 		rows, err := describeRows(r, err, func(row *Row) string { return fmt.Sprint(row.Record.Offset) })
-		if expectRows(t, rows, err, want[0], want[1]); len(opened) != 2 || opened[0].closed != 1 || opened[1].closed != 1 {
+		expectRows(t, rows, err, want[0], want[1])
+		if len(opened) != 2 || opened[0].closed != 1 || opened[1].closed != 1 {
 			t.Errorf("%s: %d files were opened, the first two closed %d and %d times", names, len(opened), opened[0].closed, opened[1].closed)
 		}
 	}

@@ -41,7 +41,8 @@ func OpenSink(values, keys, headers io.Reader, name string, options Options) (_ 
 		r.options.Fields = slices.Concat(options.Fields, []string{keyField, valueField})
 	}
 	defer func() {
-		if r.closers = append(r.closers, closerFunc(s.close)); err != nil {
+		r.closers = append(r.closers, closerFunc(s.close))
+		if err != nil {
 			r.Close()
 		}
 	}()
@@ -96,14 +97,16 @@ type unequalError struct{ error }
 func (s *sink) fill(p *Piece) error {
 	for size := 0; !s.begun && s.err == nil && size < sampleBytes; {
 		next := new(Piece)
-		if s.err = s.pair(next); len(next.rows) > 0 {
+		s.err = s.pair(next)
+		if len(next.rows) > 0 {
 			s.ahead, size = append(s.ahead, next), size+len(next.text)+len(next.rows)
 		}
 		if errors.As(s.err, new(unequalError)) {
 			s.ahead = nil
 		}
 	}
-	if s.begun = true; len(s.ahead) > 0 {
+	s.begun = true
+	if len(s.ahead) > 0 {
 		*p = *s.ahead[0]
 		s.ahead = slices.Delete(s.ahead, 0, 1)
 		return nil
@@ -122,7 +125,8 @@ func (s *sink) fill(p *Piece) error {
 // pair fills p with values, and gives each its record. If it fails, p has the rows before the fault.
 func (s *sink) pair(p *Piece) error {
 	if err := s.values(p); err != nil {
-		if p.rows = p.rows[:0]; err == io.EOF {
+		p.rows = p.rows[:0]
+		if err == io.EOF {
 			return s.end()
 		}
 		return err
@@ -145,7 +149,8 @@ func (s *sink) pair(p *Piece) error {
 		raw.record, all[i].Partition, all[i].Offset = &all[i], records.AnyPartition, -1
 		for _, c := range [...]*companion{s.keys, s.headers} {
 			if err := c.addTo(raw); err != nil {
-				if p.rows = p.rows[:i]; err == io.EOF {
+				p.rows = p.rows[:i]
+				if err == io.EOF {
 					return unequalError{fmt.Errorf("row %d is missing in %s, which has fewer rows", s.rows+1, c.name)}
 				}
 				return err
@@ -179,11 +184,13 @@ func (s *sink) decode(p *Piece, raw *rawRow, row *Row) error {
 	}
 	err := s.stored(p, raw, row)
 	parts := row.Fields[len(wanted):]
-	if copy(wanted, row.Fields); err != nil {
+	copy(wanted, row.Fields)
+	if err != nil {
 		row.Fields = wanted
 		return err
 	}
-	if row.Fields = wanted; r.options.Base64 != nil {
+	row.Fields = wanted
+	if r.options.Base64 != nil {
 		row.Record = new(*row.Record) // the piece may be decoded again
 	}
 	record := row.Record
@@ -211,7 +218,8 @@ func (s *sink) decode(p *Piece, raw *rawRow, row *Row) error {
 	if err == nil && r.sink.cells == nil {
 		err = decodeParts(r.options.Base64, record)
 	}
-	if clear(row.Fields); err != nil {
+	clear(row.Fields)
+	if err != nil {
 		return err
 	}
 	return s.fields.pickInValue(record.Value, row)

@@ -26,7 +26,8 @@ func newCells(options Options, start []byte) (*cells, error) {
 	c := &cells{columns: options.Columns, rawValue: options.hasRawValues()}
 	if c.columns == nil {
 		first, _, _ := bytes.Cut(start, []byte("\n"))
-		if c.columns = []string{valueField}; !c.rawValue && bytes.Contains(first, []byte(",")) {
+		c.columns = []string{valueField}
+		if !c.rawValue && bytes.Contains(first, []byte(",")) {
 			return nil, fmt.Errorf("line 1 has several cells, %.100q: pass the sink's format.output.fields, such as "+
 				"--columns key,value,offset,timestamp,headers, and --base64 value, or --base64 none if its values are not "+
 				"encoded", first)

@@ -55,7 +55,8 @@ func (r *Reader) openSinkFile(in io.Reader, format sinkFormat) error {
 	if format.snappy {
 		in = unpackXerial(in)
 	}
-	if r.sink = &format; !format.detect {
+	r.sink = &format
+	if !format.detect {
 		return r.openSinkLines(bufio.NewReader(in))
 	}
 	return r.open(in)
@@ -98,7 +99,8 @@ func (r *Reader) openSinkLines(in io.Reader) error {
 			return err
 		}
 		// The sink writes line feeds only between records, so an empty last line is one.
-		if c.split, in = r.sink.cells.split, io.MultiReader(in, strings.NewReader("\n")); start.whole {
+		c.split, in = r.sink.cells.split, io.MultiReader(in, strings.NewReader("\n"))
+		if start.whole {
 			start.text = append(start.text, '\n')
 		}
 	}
@@ -199,7 +201,8 @@ func (p picker) decodeSinkJSON(piece *Piece, raw *rawRow, row *Row) error {
 	if err := p.decodeLine(piece, &trimmed, row); err != nil {
 		return err
 	}
-	if row.Value = raw.text; string(trimmed.text) == "null" {
+	row.Value = raw.text
+	if string(trimmed.text) == "null" {
 		row.Value = nil
 	}
 	return nil

@@ -156,7 +156,8 @@ func (l *SinkLayout) Parse(path string) (name SinkName, ok bool) {
 		partition, err := strconv.ParseInt(group("partition"), 10, 32)
 		name = SinkName{Topic: group("topic"), Partition: int32(partition), Part: group("part")}
 		name.Offset, _ = strconv.ParseInt(group("offset"), 10, 64)
-		if name.Suffix = name.Part + group("extension"); p.unlike == nil || !p.unlike.MatchString(end) {
+		name.Suffix = name.Part + group("extension")
+		if p.unlike == nil || !p.unlike.MatchString(end) {
 			name.Evidence = p.evidence
 		}
 		return name, err == nil

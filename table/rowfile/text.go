@@ -133,7 +133,8 @@ func readUpTo(dst []byte, in io.Reader, limit, expected int) (_ []byte, err erro
 
 // cutText sets r up to split a text with c. The text consists of start, which c then owns, and the rest of in.
 func (r *Reader) cutText(c *cutter, start sample, in io.Reader) {
-	if c.rest, r.fill = start.text, c.fill; start.whole {
+	c.rest, r.fill = start.text, c.fill
+	if start.whole {
 		c.err = io.EOF
 	} else {
 		c.in = in
@@ -297,7 +298,8 @@ func (c *cutter) cutRows(p *Piece) (used int) {
 		if next.comment && c.onComment != nil {
 			c.onComment(p.text[used:][:next.size])
 		}
-		if c.empty++; len(next.row) > 0 {
+		c.empty++
+		if len(next.row) > 0 {
 			c.empty = 0
 		}
 		used += next.size

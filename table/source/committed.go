@@ -55,7 +55,8 @@ func converted(answer *kmsg.FetchResponseTopicPartition, r Range) (
 	}, answer)
 	for _, old := range fetched.Records {
 		options, timestamp := record.PlainProducer(), old.Timestamp.UnixMilli()
-		switch options.BaseOffset = old.Offset; old.Attrs.TimestampType() {
+		options.BaseOffset = old.Offset
+		switch old.Attrs.TimestampType() {
 		case -1:
 			timestamp = record.NoTimestamp
 		case 1:

@@ -12,7 +12,8 @@ import (
 // Find makes reads also skip the offsets of the given ranges, one for each partition, that the topic's index rules out
 // for a lookup. It lasts until the next Narrow. Call it after setting t.Window, and not during a read.
 func (t *Topic) Find(ctx context.Context, lookup skip.Lookup, ranges []Range) (scope records.Scope, err error) {
-	if t.found = nil; lookup.IsZero() {
+	t.found = nil
+	if lookup.IsZero() {
 		return scope, nil
 	}
 	narrow := func(ctx context.Context, r Range) (records.Skips, error) {

@@ -117,7 +117,8 @@ func (t *Topic) Objects(ctx context.Context, r Range) (objects []Range, err erro
 			objects = append(objects, Range{Partition: r.Partition, From: r.From, To: from})
 		}
 		more, err := t.objects(ctx, Range{Partition: r.Partition, From: from, To: to})
-		if objects, r.From = append(objects, more...), to; err != nil {
+		objects, r.From = append(objects, more...), to
+		if err != nil {
 			return objects, err
 		}
 	}

@@ -26,7 +26,8 @@ func (t *Topic) Narrow(ctx context.Context, wanted []Wanted, warn func(partition
 	for i, w := range wanted {
 		group.Go(func() error {
 			skips, err := t.skipsOf(ctx, w.Partition)
-			if wanted[i].From, _ = skips.Trim(w.From, w.To); skips.Note != "" {
+			wanted[i].From, _ = skips.Trim(w.From, w.To)
+			if skips.Note != "" {
 				warn(w.Partition, skips.Note)
 			}
 			return err
@@ -71,7 +72,8 @@ func (t *Topic) withIndex(ctx context.Context, partition int32, use func(records
 	}
 	return retry.Do(ctx, b.acrossElection(), func() error {
 		leader, err := b.leader(ctx, partition, age)
-		if age = fetchPause; err != nil {
+		age = fetchPause
+		if err != nil {
 			return err
 		}
 		topic := kadm.TopicDetail{Topic: b.Topic, ID: kadm.TopicID(b.TopicID), Partitions: kadm.PartitionDetails{

@@ -27,7 +27,8 @@ func (f *File) Write(data []byte) (n int, err error) {
 	if err == nil {
 		n, err = f.file.WriteAt(data, f.size)
 	}
-	if f.size += int64(n); err != nil {
+	f.size += int64(n)
+	if err != nil {
 		return n, writeFailed(err)
 	}
 	return n, nil

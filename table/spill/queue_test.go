@@ -29,7 +29,8 @@ func TestQueuesKeepTheirOrderAndReuseSpace(t *testing.T) {
 		for range random.IntN(8) {
 			entry := make([]byte, random.IntN([]int{1, 100, 3000, 30_000}[random.IntN(4)]))
 			_, _ = bits.Read(entry)
-			if want[i] = append(want[i], entry); w.Add(entry) != nil {
+			want[i] = append(want[i], entry)
+			if w.Add(entry) != nil {
 				t.Fatal("Add failed")
 			}
 		}

@@ -29,7 +29,8 @@ func TestSorterIsStableWithAnyMemory(t *testing.T) {
 			if err := s.Add([]byte(e.key), []byte(e.value)); err != nil {
 				t.Fatal(err)
 			}
-			if want = append(want, e); cap(s.memory) > max(memoryBytes, blockBytes+10) {
+			want = append(want, e)
+			if cap(s.memory) > max(memoryBytes, blockBytes+10) {
 				t.Fatalf("it holds %d bytes with a limit of %d", cap(s.memory), memoryBytes)
 			}
 		}

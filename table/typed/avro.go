@@ -16,12 +16,14 @@ var errRange = errors.New("an int, a boolean or the index of a union or enum is 
 func (r *reader) readAvro(t *avroType, input []byte) error {
 	r.begin(input)
 	if t.encoding == avroBytes { // serializers write top-level bytes without a length
-		if r.Set(0, t.source, columns.Span(0, len(input))); t.convert != nil {
+		r.Set(0, t.source, columns.Span(0, len(input)))
+		if t.convert != nil {
 			t.convert(r, 0)
 		}
 		return r.err
 	}
-	if r.avro(t, 0); r.err == nil && r.position < len(input) {
+	r.avro(t, 0)
+	if r.err == nil && r.position < len(input) {
 		return fmt.Errorf("it has %d trailing bytes", len(input)-r.position)
 	}
 	return r.err
@@ -65,7 +67,8 @@ func (r *reader) avro(t *avroType, at int) {
 	default:
 		return
 	}
-	if r.Set(at, t.source, bits); t.convert != nil && r.err == nil {
+	r.Set(at, t.source, bits)
+	if t.convert != nil && r.err == nil {
 		t.convert(r, at)
 	}
 }
@@ -80,10 +83,12 @@ func (r *reader) below(n uint64, limit int) uint64 {
 // avroChildren decodes a record's fields, an array element, or a map entry's key and value into consecutive new datums,
 // and returns the index of the first. It charges cost to the reader's budget.
 func (r *reader) avroChildren(t *avroType, cost int) (first int) {
-	if r.enter(); r.spend(cost) {
+	r.enter()
+	if r.spend(cost) {
 		first = r.Grow(len(t.children))
 		for i, child := range t.children {
-			if r.avro(child, first+i); r.err != nil {
+			r.avro(child, first+i)
+			if r.err != nil {
 				break
 			}
 		}

@@ -117,7 +117,8 @@ func TestAChangedTypeKeepsItsValueOrGoesToOther(t *testing.T) {
 		for _, tb := range []*table{{}, {plain: true}} {
 			tb.plan(tb.Avro(subject, oneField(`["null",`+c.old+`]`))(object{"f": nil}))
 			value, want := tb.Avro(subject, oneField(c.new))(object{"f": c.value}), c.table
-			if tb.plan(value); tb.plain && c.plain != "" {
+			tb.plan(value)
+			if tb.plain && c.plain != "" {
 				want = c.plain
 			}
 			equal(t, tb.write(value), want)

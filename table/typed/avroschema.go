@@ -135,7 +135,8 @@ func (c *avroCompiler) define(node *avro.SchemaNode) *avroType {
 	namespace := name[:strings.LastIndexByte(name, '.')]
 	name = strings.TrimPrefix(name, ".")
 	t := newAvroType(avroRecord, columns.Struct, 0)
-	switch c.named[name], c.names[t] = t, name; node.Type {
+	c.named[name], c.names[t] = t, name
+	switch node.Type {
 	case "enum":
 		t.encoding, t.symbols, t.source.Type, t.source.Short = avroEnum, node.Symbols, columns.String, true
 	case "fixed":
@@ -172,7 +173,8 @@ func (c *avroCompiler) union(node *avro.SchemaNode, namespace string) *avroType 
 	t := newAvroType(avroUnion, "", 0)
 	for i := range node.Branches {
 		branch := c.compile(&node.Branches[i], namespace)
-		if t.children = append(t.children, branch); t.declared.Type == "" {
+		t.children = append(t.children, branch)
+		if t.declared.Type == "" {
 			t.declared = branch.declared
 		} else if branch.encoding != avroNull {
 			t.declared = sourceType(columns.JSON)

@@ -85,7 +85,8 @@ func (d *Decoder) decode(record *columns.Record) (_ *connect.Event, err error) {
 			return nil, fmt.Errorf("the key, with schema %s: %w", frame.ID, err)
 		}
 	}
-	if d.used = nil; r.Value == nil {
+	d.used = nil
+	if r.Value == nil {
 		return d.events.DecodeTree(r)
 	}
 	frame, framed := schema.Unframe(r.Value, lastHeader(r, schema.ValueHeader))
@@ -97,7 +98,8 @@ func (d *Decoder) decode(record *columns.Record) (_ *connect.Event, err error) {
 	case err != nil:
 		return nil, fmt.Errorf("the value, with schema %s: %w", frame.ID, err)
 	case text != nil:
-		if r.Value = text; d.used.wrapped && string(text) != "null" {
+		r.Value = text
+		if d.used.wrapped && string(text) != "null" {
 			d.wrapped = append(append(append(d.wrapped[:0], `{"`+WholeValue+`":`...), text...), '}')
 			r.Value = d.wrapped
 		}
@@ -105,7 +107,8 @@ func (d *Decoder) decode(record *columns.Record) (_ *connect.Event, err error) {
 	case tree.Data[0].Type == nil:
 		r.Value = nil
 	default:
-		if r.Tree = tree; d.used.wrapped {
+		r.Tree = tree
+		if d.used.wrapped {
 			tree.Data = append(tree.Data, tree.Data[0])
 			tree.Set(0, d.used.row, uint64(len(tree.Data)-1))
 		}
@@ -161,7 +164,8 @@ func (d *Decoder) use(frame schema.Frame) (payload []byte, err error) {
 		return nil, err
 	}
 	var message protoreflect.MessageDescriptor
-	if payload = frame.Payload; found.protobuf != nil {
+	payload = frame.Payload
+	if found.protobuf != nil {
 		if message, payload, err = frame.MessageIn(found.protobuf); err != nil {
 			return nil, err
 		}

@@ -15,7 +15,8 @@ func TestANewAvroFieldWithAFormerNameHasItsOwnColumn(t *testing.T) {
 		var tb table
 		var values []string
 		for i, version := range versions {
-			if values = append(values, tb.Avro(subject, typedtest.Record(version))(rows[i])); runs>>i&1 == 1 {
+			values = append(values, tb.Avro(subject, typedtest.Record(version))(rows[i]))
+			if runs>>i&1 == 1 {
 				tb.plan(values[i])
 			}
 		}

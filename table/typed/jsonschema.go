@@ -33,7 +33,8 @@ func isAny(s *connect.Schema) bool { return s.Plain.Type == columns.JSON }
 // compile translates a JSON Schema to a Connect schema. A nil result means that the schema allows only null.
 func (c *jsonCompiler) compile(value any) *connect.Schema {
 	node, _ := value.(*jsontree.Object)
-	if c.steps++; node == nil || c.steps > maxJSONSteps || len(c.parents) > maxJSONDepth ||
+	c.steps++
+	if node == nil || c.steps > maxJSONSteps || len(c.parents) > maxJSONDepth ||
 		slices.Contains(c.parents, node) {
 		return plain(columns.JSON)
 	}
@@ -133,7 +134,8 @@ func (c *jsonCompiler) typeOf(node *jsontree.Object) string {
 			types[jsonTypeOf(value)] = true
 		}
 	}
-	if delete(types, "null"); types["number"] {
+	delete(types, "null")
+	if types["number"] {
 		delete(types, "integer")
 	}
 	switch {

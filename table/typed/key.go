@@ -45,7 +45,8 @@ func (d *Decoder) decodeKey(frame schema.Frame) ([]byte, error) {
 	if d.options.Debezium && d.used.json == nil {
 		k.shape = d.used.shapes.key()
 	}
-	if k.compact.Reset(); text == nil {
+	k.compact.Reset()
+	if text == nil {
 		k.compact.Write(d.reader.AppendJSON(k.compact.AvailableBuffer(), 0))
 	} else if err := json.Compact(&k.compact, text); err != nil {
 		return nil, err

@@ -161,7 +161,8 @@ func (r *reader) complete(m *protoMessage, at int) {
 		case r.err != nil:
 			return
 		case f.repeated != nil:
-			if r.Data[first+i].Type = f.repeated; f.message != nil {
+			r.Data[first+i].Type = f.repeated
+			if f.message != nil {
 				r.completeRepeated(f, first+i)
 			}
 		case absent && !f.implicit:
@@ -171,7 +172,8 @@ func (r *reader) complete(m *protoMessage, at int) {
 			r.setScalar(f, first+i, 0)
 		}
 	}
-	if r.depth--; m.convert != nil && r.err == nil && r.Data[first+len(m.fields)].Type == nil {
+	r.depth--
+	if m.convert != nil && r.err == nil && r.Data[first+len(m.fields)].Type == nil {
 		m.convert(r, at)
 	}
 }

@@ -84,7 +84,8 @@ func (c protoCompiler) field(d protoreflect.FieldDescriptor) (f *protoField, dec
 		index: d.Index(), number: d.Number(), kind: d.Kind(), wire: wireType(d.Kind()), source: protoScalar(d.Kind()),
 		implicit: !d.HasPresence() || d.ContainingMessage().IsMapEntry(),
 	}
-	if declared = f.source; d.Message() != nil {
+	declared = f.source
+	if d.Message() != nil {
 		f.message = c.message(d.Message())
 		declared = cmp.Or(fixedDecimal(d), f.message.declared)
 	} else if d.Enum() != nil {

@@ -62,7 +62,8 @@ func (r *reader) spend(cost int) bool {
 
 // enter starts a nested value. The caller decrements depth at its end.
 func (r *reader) enter() {
-	if r.depth++; r.depth > maxDepth {
+	r.depth++
+	if r.depth > maxDepth {
 		r.fail(errTooDeep)
 	}
 }
@@ -70,10 +71,12 @@ func (r *reader) enter() {
 func (r *reader) varint() (n uint64) {
 	for shift := uint(0); r.position < len(r.input); shift += 7 {
 		b := r.input[r.position]
-		if r.position++; shift == 63 && b > 1 {
+		r.position++
+		if shift == 63 && b > 1 {
 			break
 		}
-		if n |= uint64(b&0x7f) << (shift & 63); b < 0x80 {
+		n |= uint64(b&0x7f) << (shift & 63)
+		if b < 0x80 {
 			return n
 		}
 	}

@@ -65,7 +65,8 @@ func (s *Schemas) get(ctx context.Context, id schema.ID) (*compiled, error) {
 		return found.schema, found.err
 	}
 	stored, err := s.fetch(ctx, id)
-	if found.err = err; err == nil {
+	found.err = err
+	if err == nil {
 		found.schema, found.err = compile(ctx, s.source, stored)
 	}
 	switch {

@@ -51,7 +51,8 @@ func (c *Changes) settleAlterations() {
 			t.follow(o, s.place, c.isNewField)
 		}
 	}
-	if c.settleZeros(); c.IgnoreAlterations {
+	c.settleZeros()
+	if c.IgnoreAlterations {
 		return
 	}
 	for i := range c.origins.list {

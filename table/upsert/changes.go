@@ -157,7 +157,8 @@ func (c *Changes) Add(record *columns.Record) (reason, err error) {
 }
 
 func (c *Changes) noteUnavailable(event *connect.Event) {
-	if c.incomplete++; c.incomplete == 1 {
+	c.incomplete++
+	if c.incomplete == 1 {
 		c.inherited = []int{c.layout.other}
 	}
 	c.added.move, c.postgres = c.addMove(event, c.added.place), c.postgres || event.LSN != 0

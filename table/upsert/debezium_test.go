@@ -51,7 +51,8 @@ func withEachCut(t *testing.T, rows, counts string, steps ...func(*lake)) {
 		t.Run(fmt.Sprintf("%b", cuts), func(t *testing.T) {
 			l := newLake(t)
 			for i, step := range steps {
-				if step(l); cuts>>i&1 == 1 {
+				step(l)
+				if cuts>>i&1 == 1 {
 					l.run()
 				}
 			}
@@ -139,7 +140,8 @@ func TestLargeValuesFollowRandomKeyChanges(t *testing.T) {
 					l.write(from, kept)
 				}
 			}
-			if l.run(); !maps.Equal(l.rows(), model) {
+			l.run()
+			if !maps.Equal(l.rows(), model) {
 				t.Fatalf("seed %d: the table has %v, want %v", seed, l.rows(), model)
 			}
 			l.expectCounts("")

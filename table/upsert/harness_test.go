@@ -70,7 +70,8 @@ func (l *lake) open(fs vfs.FS, scratch string, bucket objectstore.Bucket) {
 // send adds a record for the next run. An empty key or value is null.
 func (l *lake) send(partition int32, timestamp int64, key, value string, headers ...columns.Header) {
 	r := columns.Record{Partition: partition, Offset: l.offset, Timestamp: timestamp, Headers: headers}
-	if l.offset++; key != "" {
+	l.offset++
+	if key != "" {
 		r.Key = []byte(key)
 	}
 	if value != "" {

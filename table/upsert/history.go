@@ -120,7 +120,8 @@ func (r *removals) mayLack(p place, h *History) bool {
 }
 
 func (r *removals) add(key []byte, p place) {
-	if r.byKey[hashOf(key)] = p; len(r.byKey) == 2*maxRemovals {
+	r.byKey[hashOf(key)] = p
+	if len(r.byKey) == 2*maxRemovals {
 		r.byKey = parseRemovals(r.encode()).byKey
 	}
 }

@@ -43,7 +43,8 @@ func (i *identity) addObject(path string, object []byte) {
 		if i.zeros[path+string(name)+string(value)] {
 			return
 		}
-		if i.text = append(append(i.text, name...), ':'); value[0] == '{' {
+		i.text = append(append(i.text, name...), ':')
+		if value[0] == '{' {
 			i.addObject(path+string(name), value)
 		} else {
 			i.text = append(i.text, value...)

@@ -37,7 +37,8 @@ func (c *Changes) seeKeyFields(event *connect.Event, key []byte, at place) {
 			return
 		}
 		known = append(known, string(name))
-		if c.history.KeyFields[string(event.Source)] = known; seen {
+		c.history.KeyFields[string(event.Source)] = known
+		if seen {
 			c.newKeyField = string(name)
 		}
 	})

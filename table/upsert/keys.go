@@ -44,7 +44,8 @@ func (k *keys) next() bool {
 	k.key, k.last, k.witnesses = append(k.key[:0], k.cursor.Key...), k.last[:0], k.witnesses[:0]
 	for ; k.more && bytes.Equal(k.cursor.Key, k.key); k.more = k.cursor.Next() {
 		v, n := &k.spare, len(k.last)
-		if a.load(v, k.cursor.Value); v.origin == witness {
+		a.load(v, k.cursor.Value)
+		if v.origin == witness {
 			k.witnesses = slices.DeleteFunc(k.witnesses, func(p place) bool { return p.Partition == v.Partition })
 			k.witnesses = append(k.witnesses, v.place)
 			continue
@@ -74,7 +75,8 @@ func (k *keys) next() bool {
 
 // load decodes an entry of c.sorted into v, and applies any later TRUNCATE or ALTER TABLE of its source table.
 func (c *Changes) load(v *version, entry []byte) {
-	if v.decode(entry); !c.compacted {
+	v.decode(entry)
+	if !c.compacted {
 		v.holeEnd = 0
 	}
 	if len(v.row) == 0 {

@@ -91,7 +91,8 @@ func (c *Changes) isOfEarlierTopic(p place) bool {
 }
 
 func (m *merger) removeIfVanished(witnesses []place) error {
-	if m.before.decode(m.cursor.Value[addressBytes:]); !m.hasVanished(m.before.place, witnesses) {
+	m.before.decode(m.cursor.Value[addressBytes:])
+	if !m.hasVanished(m.before.place, witnesses) {
 		return nil
 	}
 	if m.before.Offset < m.LostEnds[m.before.Partition] { // the row may be the only copy of a lost record

@@ -174,7 +174,8 @@ func (r *replay) run(changes *spill.Cursor) (more bool, err error) {
 	var v version
 	key := bytes.Clone(changes.Key)
 	for more = true; more && err == nil && bytes.Equal(changes.Key, key); more = changes.Next() {
-		if r.attempt.load(&v, changes.Value); v.origin == witness {
+		r.attempt.load(&v, changes.Value)
+		if v.origin == witness {
 			continue
 		}
 		for len(r.moves) > 0 && err == nil {
@@ -197,7 +198,8 @@ func (r *replay) run(changes *spill.Cursor) (more bool, err error) {
 // deletion was seen, because otherwise this may not be its last version.
 func (r *replay) donate() error {
 	move := r.moves[0]
-	if r.moves = r.moves[1:]; !r.deleted || len(r.row.row) == 0 {
+	r.moves = r.moves[1:]
+	if !r.deleted || len(r.row.row) == 0 {
 		return nil
 	}
 	defer r.row.remove()

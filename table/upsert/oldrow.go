@@ -35,7 +35,8 @@ func (a *attempt) readOld(r *rewrite.Reader, row int64, key []byte, details bool
 	}
 	if r.Has(l.offset) { // the user may have dropped the column
 		offset, err := r.Scalar(row, l.offset)
-		if old.Offset = offset.Number; err != nil {
+		old.Offset = offset.Number
+		if err != nil {
 			return err
 		}
 	}

@@ -35,7 +35,8 @@ func (w *rowWriter) Close() {
 }
 
 func (w *rowWriter) add(ctx context.Context, row []byte) error {
-	if w.layout.put(w.files.Rows, row); w.partitioner == nil {
+	w.layout.put(w.files.Rows, row)
+	if w.partitioner == nil {
 		return w.files.EndRow(ctx)
 	}
 	defer w.files.Rows.Reset()
@@ -63,7 +64,8 @@ func (w *rowWriter) Finish(ctx context.Context) (files []iceberg.DataFile, _ err
 		for i := range written {
 			written[i].SetPartition(iceberg.Partition{SpecID: w.specID, Values: iceberg.Tuple(values)})
 		}
-		if files = append(files, written...); !more {
+		files = append(files, written...)
+		if !more {
 			return files, rows.Err()
 		}
 	}

@@ -204,7 +204,8 @@ func (a *attempt) removeFrom(ctx context.Context, file *oldFile, rows *rewrite.P
 		}
 	}
 	var added []iceberg.DataFile
-	switch a.Removed += deleted.Len() - before; {
+	a.Removed += deleted.Len() - before
+	switch {
 	case deleted.Len() == file.Rows:
 		a.Remove = append(a.Remove, file.DataFile)
 	case deleted.Len() == before && (!convert || before == 0):

@@ -26,7 +26,8 @@ func newLayout(schema columns.Schema) layout {
 	l := layout{fields: map[string][]int{}}
 	for i := range schema {
 		column, first := &schema[i], len(l.isBytes)
-		switch l.addLeaves(column); column.Holds {
+		l.addLeaves(column)
+		switch column.Holds {
 		case "":
 			for leaf := first; leaf < len(l.isBytes); leaf++ {
 				l.fields[column.Field] = append(l.fields[column.Field], leaf)
@@ -69,7 +70,8 @@ func (l *layout) appendRow(dst []byte, rows *columns.Rows) []byte {
 			if i > 0 {
 				dst = append(dst, c.Repetition)
 			}
-			if dst = append(dst, c.Definition<<1); i+1 < len(cells) {
+			dst = append(dst, c.Definition<<1)
+			if i+1 < len(cells) {
 				dst[len(dst)-1] |= 1
 			}
 			if isBytes {
@@ -86,7 +88,8 @@ func (l *layout) appendRow(dst []byte, rows *columns.Rows) []byte {
 func (l *layout) readLeaf(from *encoded, leaf int, rows *columns.Rows) {
 	for c := (columns.Cell{}); ; c.Repetition = from.byte() {
 		head := from.byte()
-		if c.Definition = head >> 1; !l.isBytes[leaf] {
+		c.Definition = head >> 1
+		if !l.isBytes[leaf] {
 			c.Bits = uint64(from.number())
 		} else if data := from.bytes(); rows != nil {
 			c.Bits = rows.Keep(data)
@@ -128,7 +131,8 @@ func (l *layout) combine(newer, older []byte, fields []string) []byte {
 		}
 	}
 	other := appendMembers(appendMembers(nil, leaves[l.other], fields, false), old[l.other], fields, true)
-	if leaves[l.other] = []byte{0, 0}; len(other) > 0 {
+	leaves[l.other] = []byte{0, 0}
+	if len(other) > 0 {
 		other[0] = '{'
 		leaves[l.other] = appendBytes([]byte{1 << 1}, append(other, '}'))
 	}
@@ -150,7 +154,8 @@ func appendMembers(dst []byte, leaf encoded, fields []string, listed bool) []byt
 		jsonscan.Members(object, func(name, value []byte) {
 			var field string
 			// Cannot fail: name is a valid JSON string.
-			if _ = json.Unmarshal(name, &field); slices.Contains(fields, field) == listed {
+			_ = json.Unmarshal(name, &field)
+			if slices.Contains(fields, field) == listed {
 				dst = append(append(append(append(dst, ','), name...), ':'), value...)
 			}
 		})

@@ -55,7 +55,8 @@ func TestHistories(t *testing.T) {
 			t.Run(fmt.Sprint(name, "/", each), func(t *testing.T) {
 				l := newLake(t)
 				for _, r := range c.records {
-					if l.send(r.partition, r.timestamp, r.key, r.value); each {
+					l.send(r.partition, r.timestamp, r.key, r.value)
+					if each {
 						l.run()
 					}
 				}
@@ -70,7 +71,8 @@ func TestARecordWithoutAKeyIsADeadLetter(t *testing.T) {
 	l := newLake(t)
 	l.send(0, 1, "", set("1"))
 	l.send(0, 1, "", "")
-	if l.run(); len(l.dead) != 2 || !strings.Contains(l.dead[0], "no key") {
+	l.run()
+	if len(l.dead) != 2 || !strings.Contains(l.dead[0], "no key") {
 		t.Errorf("dead letters: %q", l.dead)
 	}
 	l.expect("")
@@ -88,11 +90,13 @@ func TestOnlyFilesWhoseBoundsHaveAChangedKeyAreRead(t *testing.T) {
 	l.runWith("1", "a", "b")
 	middle := l.runWith("1", "d", "f").Add[0]
 	l.runWith("1", "x", "y")
-	if l.runWith("1", "c", "g", "z"); len(l.gets) > 0 {
+	l.runWith("1", "c", "g", "z")
+	if len(l.gets) > 0 {
 		t.Fatalf("it read %v for new keys", l.gets)
 	}
 	result := l.runWith("2", "f")
-	if slices.Sort(l.gets); len(slices.Compact(l.gets)) != 2 || len(result.Add) != 2 || result.Add[1].ReferencedDataFile != middle.Path {
+	slices.Sort(l.gets)
+	if len(slices.Compact(l.gets)) != 2 || len(result.Add) != 2 || result.Add[1].ReferencedDataFile != middle.Path {
 		t.Fatalf("it read %v and adds %+v", l.gets, result.Add)
 	}
 	if result = l.runWith("2", "d"); len(result.Add) != 1 || len(result.Remove) != 2 || result.Removed != 1 {

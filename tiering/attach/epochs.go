@@ -43,7 +43,8 @@ func (p *pass) readEpochs(ctx context.Context, all []command.AttachedManifest) {
 		if !lacksEpochs(all[i]) {
 			continue
 		}
-		if left--; left < 0 {
+		left--
+		if left < 0 {
 			break
 		}
 		group.Go(func() error {

@@ -133,7 +133,8 @@ func (f *follower) update(ctx context.Context, a *image.Attachment, claims bool)
 	if err := p.apply(ctx); err != nil {
 		return err
 	}
-	if f.rolled, f.applied = true, read; p.added {
+	f.rolled, f.applied = true, read
+	if p.added {
 		f.quiet = 0
 	}
 	if !p.unfinished {

@@ -47,7 +47,8 @@ func TestLargeCheckpointsAreSplitIntoBoundedCommands(t *testing.T) {
 	manifests := slices.Repeat([]command.AttachedManifest{{Items: segments(1, 0, 1, 2, 3)}}, 10_000)
 	commands, count := split([]command.SourceCommits{{}}, []command.AttachedTopic{{}}, manifests), 0
 	for _, cmd := range commands {
-		if count += len(cmd.Manifests); len(command.Encode(cmd)) > maxCommandBytes {
+		count += len(cmd.Manifests)
+		if len(command.Encode(cmd)) > maxCommandBytes {
 			t.Errorf("a command has %d bytes", len(command.Encode(cmd)))
 		}
 	}

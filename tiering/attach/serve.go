@@ -60,7 +60,8 @@ func (s *Service) serve(ctx context.Context, request call) (all []Status, err er
 	if i < 0 {
 		return nil, invalid("cluster %s is not attached; `firn tier status` lists the attachments", *named)
 	}
-	if id = img.Attachments()[i].Cluster; request.Refresh != nil {
+	id = img.Attachments()[i].Cluster
+	if request.Refresh != nil {
 		return nil, s.follower(id).poll(ctx, afterMiss)
 	}
 	if _, err = s.options.Metadata.Propose(ctx, command.Detach{Cluster: id}); err == nil {
@@ -178,7 +179,8 @@ func chooseSource(ctx context.Context, bucket objectstore.Bucket, own, wanted ka
 	for owner, cluster = range byOwner {
 		names = append(names, cluster.Hex())
 	}
-	switch slices.Sort(names); {
+	slices.Sort(names)
+	switch {
 	case len(names) > 1:
 		err = fmt.Errorf("found %d clusters in this store: %s; choose one with `firn tier attach --cluster`", len(names),
 			strings.Join(names, ", "))

@@ -96,7 +96,8 @@ func (b *broker) run(ctx context.Context) {
 			_ = retry.Sleep(ctx, pollRetry)
 			continue // send last again, because the controller may not have received it
 		}
-		if last = (result{}); next.Action != 0 {
+		last = (result{})
+		if next.Action != 0 {
 			last = b.do(ctx, &next)
 			last.Round, last.Action = next.Round, next.Action
 		}

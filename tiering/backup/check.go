@@ -88,7 +88,8 @@ func (c *controller) handleDamage(damaged []string) (v verdict) {
 		_, found := slices.BinarySearch(needed, key)
 		return !found
 	})
-	if c.lose(v.Needed); len(v.Needed) > 0 {
+	c.lose(v.Needed)
+	if len(v.Needed) > 0 {
 		retry.Wake(c.controlWake)
 	}
 	return v
@@ -112,7 +113,8 @@ func (c *check) run(ctx context.Context, id PointID) error {
 	var p *Point
 	key := c.PointKey(id)
 	info, err := c.Bucket.Stat(ctx, key)
-	if info.Key = key; err == nil {
+	info.Key = key
+	if err == nil {
 		p, _, err = c.readPoint(ctx, info)
 	}
 	if err != nil {

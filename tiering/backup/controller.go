@@ -195,7 +195,8 @@ func (c *controller) runRound(ctx context.Context, last bool) (paused bool, err 
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	failing := time.Since(c.completeAt) >= quietFor
-	if c.running = false; err == nil {
+	c.running = false
+	if err == nil {
 		if failing && c.problem != nil {
 			c.options.Logger.Info("restore points are complete again")
 		}
@@ -293,7 +294,8 @@ func (c *controller) load(ctx context.Context) error {
 	var newest *listed
 	var round uint64
 	for i := range objects {
-		if round = max(round, objects[i].round()); objects[i].part == pointsPrefix {
+		round = max(round, objects[i].round())
+		if objects[i].part == pointsPrefix {
 			newest = &objects[i]
 		}
 	}

@@ -180,7 +180,8 @@ func (c *copier) put(ctx context.Context, prefix string, o Object, d *draft) (Ob
 		}
 		if part.packs && len(data) >= packBytes {
 			packed, smaller, err := c.codec.Compress(ctx, frame[:0], data)
-			if frame = packed; err != nil {
+			frame = packed
+			if err != nil {
 				return o, err
 			}
 			if smaller {
@@ -370,7 +371,8 @@ func isBehind(segments []storage.SegmentInfo, remoteEnd, from, stable, nowMs int
 		}
 		// A segment's last append time is not when it was sealed. But if an earlier segment is waiting too, that one was
 		// sealed before s.LastAppendedAt, and so has waited at least this long.
-		if waiting++; nowMs-s.LastAppendedAt > maxPointWait.Milliseconds() && (waiting > 1 || s.EndOffset > from) {
+		waiting++
+		if nowMs-s.LastAppendedAt > maxPointWait.Milliseconds() && (waiting > 1 || s.EndOffset > from) {
 			return true
 		}
 	}

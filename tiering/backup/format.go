@@ -144,7 +144,8 @@ func parsePoint(object []byte) (p *Point, groups []byte, err error) {
 		Objects:   readList(&c, minListedBytes, readObject),
 		Uncovered: readList(&c, len(kafka.TopicID{}), (*command.Cursor).UUID),
 	}
-	if groups = []byte(c.String()); version == extendedVersion {
+	groups = []byte(c.String())
+	if version == extendedVersion {
 		p.readExtension(&c)
 	}
 	return p, groups, c.Finish()
@@ -164,7 +165,8 @@ func appendEntry(dst []byte, e Entry) []byte {
 	dst = command.AppendList(command.AppendString(dst, e.Problem), e.Spans, func(dst []byte, s Span) []byte {
 		return appendNumbers(binary.AppendUvarint(binary.AppendUvarint(dst, s.First), s.Last), s.End, s.Bytes, s.SinceMs)
 	})
-	if dst = command.AppendBool(dst, e.Snapshot != Object{}); e.Snapshot != (Object{}) {
+	dst = command.AppendBool(dst, e.Snapshot != Object{})
+	if e.Snapshot != (Object{}) {
 		dst = appendObject(dst, e.Snapshot)
 	}
 	return dst

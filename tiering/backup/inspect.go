@@ -49,7 +49,8 @@ func Inspect(ctx context.Context, object []byte) (*Contents, error) {
 	}
 	r := &objectReader{codec: segment.NewCodec(nil)}
 	for _, part := range parts {
-		if r.add(ctx, part, object[part.position:][:part.stored]); r.found.damage != nil {
+		r.add(ctx, part, object[part.position:][:part.stored])
+		if r.found.damage != nil {
 			return nil, r.found.damage.Err
 		}
 	}

@@ -180,7 +180,8 @@ func (l *ledger) point() *Point {
 	p := &Point{Objects: slices.Clone(l.objects), Entries: make([]Entry, 0, len(l.entries))}
 	for _, e := range l.entries {
 		entry := *e
-		if entry.Spans = slices.Clone(e.Spans); e.Problem == "" {
+		entry.Spans = slices.Clone(e.Spans)
+		if e.Problem == "" {
 			entry.At = 0
 		}
 		p.Entries = append(p.Entries, entry)

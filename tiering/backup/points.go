@@ -202,7 +202,8 @@ func (p *Points) Choose(ctx context.Context, search Search) (choice Choice, err 
 		if choice.Point == nil || len(all) < len(best) && isSubset(all, best) {
 			choice, best = Choice{Point: read.Point, Passed: passed, Damaged: slices.Concat(corrupt, defects)}, all
 		}
-		if passed++; len(best) == 0 {
+		passed++
+		if len(best) == 0 {
 			break
 		}
 	}

@@ -102,7 +102,8 @@ func (s *Service) Risks(ctx context.Context, only kafka.TopicID) []Risk {
 	s.askProtection(ctx, logs)
 	risks, now := make([]Risk, len(logs)), s.options.Now()
 	for i, l := range logs {
-		if l.End = max(l.remoteEnd, l.protection.End); l.log != nil {
+		l.End = max(l.remoteEnd, l.protection.End)
+		if l.log != nil {
 			first := max(l.End, l.log.VisibleStartOffset()) // deleted records are not at risk
 			if l.ceiling <= l.end {                         // the log has skipped the offsets below its ceiling
 				l.Offsets = max(l.end-max(first, l.ceiling), 0)
@@ -126,7 +127,8 @@ func (s *Service) expose(id kafka.TopicIDPartition, p *image.Partition, covered 
 		return l
 	}
 	l.log, _ = replica.Log() // a leader always has a log
-	if l.end = l.log.HighWatermark(); replica.CheckSettled(p.Epoch) != nil {
+	l.end = l.log.HighWatermark()
+	if replica.CheckSettled(p.Epoch) != nil {
 		l.end = l.log.EndOffset() // the previous leader may have committed the whole log
 	}
 	if end, at, found := s.options.Gate.Protected(id, p.Epoch); found && covered {
@@ -221,7 +223,8 @@ func (s *Service) Newest() (summary Summary) {
 	snapshots := map[Object]bool{}
 	for i := range p.Entries {
 		e := &p.Entries[i]
-		if summary.Complete = summary.Complete && e.Problem == ""; e.Kind != Offsets {
+		summary.Complete = summary.Complete && e.Problem == ""
+		if e.Kind != Offsets {
 			continue
 		}
 		offsets, summary.ReplayBytes = append(offsets, e), summary.ReplayBytes+e.BytesFrom(0)

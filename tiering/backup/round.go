@@ -92,7 +92,8 @@ func (r *round) call(ctx context.Context, s step, timeout time.Duration) map[kaf
 	s.Round, s.Last = r.id, r.last
 	steps := map[kafka.BrokerID]step{}
 	for _, broker := range r.brokers {
-		if steps[broker] = s; s.Action == actionPrepare {
+		steps[broker] = s
+		if s.Action == actionPrepare {
 			steps[broker] = step{Round: r.id, Action: actionPrepare, Last: r.last, Tasks: r.tasksOf(broker)}
 		}
 	}

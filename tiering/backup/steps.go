@@ -176,7 +176,8 @@ func (x *exchange) servePoll(ctx context.Context, last result) (step, error) {
 	b.deliver(last)
 	b.wake() // ends any earlier poll, which the broker has abandoned
 	poll := make(chan struct{})
-	if b.poll = poll; !b.sent {
+	b.poll = poll
+	if !b.sent {
 		b.wake()
 	}
 	x.mu.Unlock()

@@ -55,7 +55,8 @@ func (s *sweeper) run(ctx context.Context) {
 				s.options.Logger.Log(ctx, kafka.RetryLevel(err), "failed to delete old backup objects, retrying", "err", err)
 			}
 		}
-		if wait = interval; busy {
+		wait = interval
+		if busy {
 			continue
 		}
 		var recheck <-chan time.Time
@@ -142,14 +143,16 @@ func (s *sweeper) delete(ctx context.Context, unused map[kafka.UUID][]listed, on
 			if now.Sub(seen[l.Key]) < s.options.Grace && (on || !isPoint || cluster != s.location.Cluster) {
 				continue
 			}
-			if s.unpurged[cluster] = true; isPoint {
+			s.unpurged[cluster] = true
+			if isPoint {
 				points = append(points, l.Key)
 			} else {
 				others = append(others, l.Key)
 			}
 		}
 	}
-	if s.unused = seen; len(points)+len(others) == 0 {
+	s.unused = seen
+	if len(points)+len(others) == 0 {
 		return nil
 	}
 	if _, err := s.options.Controller.Reign(); err != nil {

@@ -18,7 +18,8 @@ func (r *Reader) withTails(ctx context.Context, ranges []Range) iter.Seq2[object
 	}}
 	objects := func(yield func(object, error) bool) {
 		for o, err := range r.objects(ctx, ranges) {
-			if o.err = err; !yield(o, nil) {
+			o.err = err
+			if !yield(o, nil) {
 				return
 			}
 		}
@@ -35,7 +36,8 @@ func (r *Reader) withTails(ctx context.Context, ranges []Range) iter.Seq2[object
 func (r *Reader) objects(ctx context.Context, ranges []Range) iter.Seq2[object, error] {
 	list := func(ctx context.Context, part Range) (objects []object, _ error) {
 		for o, err := range r.objectsOf(ctx, part) {
-			if objects = append(objects, o); err != nil {
+			objects = append(objects, o)
+			if err != nil {
 				return objects, err // the error belongs to the last object
 			}
 		}
@@ -62,7 +64,8 @@ func (r *Reader) parts(ctx context.Context, ranges []Range) iter.Seq2[Range, err
 		for _, rest := range ranges {
 			tree, err := r.manifests.Get(ctx, kafka.TopicIDPartition{ID: r.snapshot.TopicID, Partition: rest.Partition})
 			if err == nil {
-				if rest.From = max(rest.From, tree.Start); !cutAtLeaves(ctx, tree, tree.Items(), &rest, yield) {
+				rest.From = max(rest.From, tree.Start)
+				if !cutAtLeaves(ctx, tree, tree.Items(), &rest, yield) {
 					return
 				}
 			}

@@ -66,7 +66,8 @@ func (r *Reader) parse(split Split, tail *segment.Tail, data []byte) (*Chunk, er
 		}
 		position, next, data = position+int64(len(batch)), batch.NextOffset(), rest
 	}
-	if chunk.Next = min(next, split.To); split.last || split.Position+split.Size == tail.DataBytes {
+	chunk.Next = min(next, split.To)
+	if split.last || split.Position+split.Size == tail.DataBytes {
 		chunk.Next = split.To
 	}
 	return chunk, nil

@@ -24,7 +24,8 @@ func (h *history) delayed(t *testing.T, ranges []Range, rules ...objectstoretest
 			append(rules, objectstoretest.Rule{When: objectstoretest.Always(), Then: objectstoretest.Delay(roundTrip)})...)
 		began := time.Now()
 		got, err := collect(t.Context(), NewReader(Options{Bucket: bucket, Snapshot: h.snapshot}), ranges)
-		if must(t, err); !slices.Equal(got.records, h.want(ranges, Options{})) {
+		must(t, err)
+		if !slices.Equal(got.records, h.want(ranges, Options{})) {
 			t.Error("the records differ")
 		}
 		roundTrips, requests = int(time.Since(began)/roundTrip), int(calls.Load())

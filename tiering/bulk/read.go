@@ -100,7 +100,8 @@ func (r *Reader) verified(ctx context.Context, ranges []Range, room *room) iter.
 					return
 				}
 			}
-			if held = nil; err == nil && p.split.chained {
+			held = nil
+			if err == nil && p.split.chained {
 				held = p
 			} else if !pass(p, err) {
 				return

@@ -84,7 +84,8 @@ func TestACrashAtAnyStepLeavesACacheThatWorks(t *testing.T) {
 				if !op.Kind.Changes() {
 					return nil
 				}
-				if count++; count == at {
+				count++
+				if count == at {
 					left = n.crashed(uint64(at))
 				}
 				if count >= at {

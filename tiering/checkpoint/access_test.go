@@ -51,7 +51,8 @@ func TestAChangeOfRightsWritesItsShardAlsoAfterAFailure(t *testing.T) {
 		w.fail(func(call objectstoretest.Call) bool { return strings.HasSuffix(call.Key, rootSuffix) })
 		w.editACLs(1, withoutACL)
 		w.fail(func(objectstoretest.Call) bool { return false })
-		if w.pass(w.interval); len(w.read().Access.ACLs) != 200 {
+		w.pass(w.interval)
+		if len(w.read().Access.ACLs) != 200 {
 			t.Errorf("%d ACLs are read", len(w.read().Access.ACLs))
 		}
 	})

@@ -22,7 +22,8 @@ func TestPeriodicListingsPassOverOnlyRecentDeleteMarkers(t *testing.T) {
 		var follower Follower
 		for hour := range int64(6 * 24) {
 			w.commit(topic, 0, entry(10+10*hour, 20+10*hour, 0))
-			if w.pass(time.Hour); hour == 30 {
+			w.pass(time.Hour)
+			if hour == 30 {
 				strays[1] = (&shardRef{id: timedID(kafka.NewUUID(), time.Now())}).key(ours)
 				put(t, bucket, strays[1], []byte("of a failed checkpoint"))
 			}

@@ -28,7 +28,8 @@ func TestShardsAreWrittenAndReadInParallel(t *testing.T) {
 		w.pass(8*roundTrip + time.Millisecond)
 		began := time.Now()
 		read, err := Read(t.Context(), delayed(w.bucket, nil), ours)
-		if must(t, err); len(read.Root.shards) < topicShards || time.Since(began) > 4*roundTrip {
+		must(t, err)
+		if len(read.Root.shards) < topicShards || time.Since(began) > 4*roundTrip {
 			t.Errorf("%d shards were read in %v", len(read.Root.shards), time.Since(began))
 		}
 	})
@@ -43,7 +44,8 @@ func TestNoRootIsWrittenIfOneShardFails(t *testing.T) {
 		if slices.ContainsFunc(w.puts, func(key string) bool { return strings.HasSuffix(key, rootSuffix) }) {
 			t.Error("a root names a shard that is missing")
 		}
-		if w.pass(w.interval); len(w.read().Damaged) > 0 {
+		w.pass(w.interval)
+		if len(w.read().Damaged) > 0 {
 			t.Error(w.read().Damaged)
 		}
 	})
@@ -61,7 +63,8 @@ func TestTheShardsOfJournalsAreWrittenAndAcceptedInParallel(t *testing.T) {
 		w.begin()
 		w.pass(w.interval / 2)
 		other.begin()
-		if w.pass(5*roundTrip + time.Millisecond); len(w.writer.tracker.reports()) != 50 {
+		w.pass(5*roundTrip + time.Millisecond)
+		if len(w.writer.tracker.reports()) != 50 {
 			t.Errorf("%d journals are reported", len(w.writer.tracker.reports()))
 		}
 		w.pass(w.interval/2 + 10*roundTrip)

@@ -56,7 +56,8 @@ func ReadKey(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID,
 	read *Checkpoint, err error,
 ) {
 	object, err := bucket.Stat(ctx, key)
-	if object.Key = key; err == nil {
+	object.Key = key
+	if err == nil {
 		read, err = shardCache{}.readAt(ctx, bucket, cluster, object)
 	}
 	if isUnreadable(err) || errors.Is(err, objectstore.ErrNotFound) {
@@ -74,7 +75,8 @@ func (c *Checkpoint) WithRecordsOf(older *Checkpoint) (merged *Checkpoint, lacks
 	merged.Topics, merged.Deleted, merged.Groups = slices.Clone(c.Topics), slices.Clone(c.Deleted), nil
 	for i := range merged.Topics {
 		topic := &merged.Topics[i]
-		if topic.takeRecords(then[topic.ID]); then[topic.ID] == nil {
+		topic.takeRecords(then[topic.ID])
+		if then[topic.ID] == nil {
 			lacks = append(lacks, topic.Name)
 		}
 	}
@@ -123,7 +125,8 @@ func (t *Topic) takeRecords(older *Topic) {
 		cutByRebuild := p.Rebuilt != "" && p.Start > max(p.GapStart, then.Start)
 		if p.Start > then.End {
 			// While tiered storage is being disabled, a restore does not list the segments of an empty manifest.
-			if then = p.beforeUploads(); !settings.IsTiered(t.Configs) {
+			then = p.beforeUploads()
+			if !settings.IsTiered(t.Configs) {
 				continue
 			}
 		}
@@ -133,7 +136,8 @@ func (t *Topic) takeRecords(older *Topic) {
 		if p.Watermark.Known {
 			p.Watermark.Offset = max(p.Watermark.Offset, p.End)
 		}
-		if p.LaterStart = p.Start; !cutByRebuild { // otherwise only the note shows that records are missing
+		p.LaterStart = p.Start
+		if !cutByRebuild { // otherwise only the note shows that records are missing
 			p.Rebuilt = ""
 		}
 		p.Start, p.End, p.Segments, p.Bytes, p.Items = then.Start, then.End, then.Segments, then.Bytes, then.Items

@@ -187,7 +187,8 @@ func (f *fleet) produce(perSecond int64, lasts time.Duration, each func(end int6
 		end = f.logs[events].end + perSecond
 		f.mu.Unlock()
 		f.setLog(events, end, end)
-		if f.pass(time.Second); each != nil {
+		f.pass(time.Second)
+		if each != nil {
 			each(end)
 		}
 	}

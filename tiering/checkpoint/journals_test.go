@@ -178,7 +178,8 @@ func TestACoordinatorIsCutOffForTwoDays(t *testing.T) {
 		used := named(w.writer.roots)
 		for _, key := range w.keys(shardPrefix(ours)) {
 			id, err := parseHex(strings.TrimSuffix(strings.TrimPrefix(key, shardPrefix(ours)), shardSuffix))
-			if must(t, err); !used[id] {
+			must(t, err)
+			if !used[id] {
 				t.Errorf("%s is left over", key)
 			}
 		}

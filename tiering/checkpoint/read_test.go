@@ -281,7 +281,8 @@ func TestSeveralCheckpointsAreReadWithOneRequestForEachShard(t *testing.T) {
 			}
 		})
 		listed, err := List(t.Context(), counted, ours)
-		if must(t, err); len(listed) != kept || int(reads.Load()) != len(w.keys(shardPrefix(ours))) {
+		must(t, err)
+		if len(listed) != kept || int(reads.Load()) != len(w.keys(shardPrefix(ours))) {
 			t.Errorf("%d checkpoints took %d reads of %d shards", len(listed), reads.Load(), len(w.keys(shardPrefix(ours))))
 		}
 
@@ -292,7 +293,8 @@ func TestSeveralCheckpointsAreReadWithOneRequestForEachShard(t *testing.T) {
 		w.pass(w.interval)
 		reads.Store(0)
 		read, err := follower.Newest(t.Context(), counted, ours)
-		if must(t, err); reads.Load() != 1 || read.Topics[0].Partitions[100].End != 20 || len(follower.shards) != len(read.Root.shards) {
+		must(t, err)
+		if reads.Load() != 1 || read.Topics[0].Partitions[100].End != 20 || len(follower.shards) != len(read.Root.shards) {
 			t.Errorf("a follower took %d reads, and keeps %d of %d shards", reads.Load(), len(follower.shards), len(read.Root.shards))
 		}
 	})

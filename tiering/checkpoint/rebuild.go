@@ -138,7 +138,8 @@ func (s *salvage) rebuildTopic(ctx context.Context, id kafka.TopicID, r *remains
 		if int(i) >= r.count && len(objects) == 0 {
 			break
 		}
-		if topic.Name = cmp.Or(topic.Name, newest.Topic); usable {
+		topic.Name = cmp.Or(topic.Name, newest.Topic)
+		if usable {
 			continue
 		}
 		p.LeaderEpoch = max(p.LeaderEpoch, r.epochs[i], newest.LeaderEpoch)
@@ -243,7 +244,8 @@ func longestRun(objects []found, start int64) (run []found) {
 		if rival, taken := byEnd[end]; end <= start || taken && rival.from <= next.from {
 			continue
 		}
-		if byEnd[end] = next; end-next.from >= bestEnd-byEnd[bestEnd].from {
+		byEnd[end] = next
+		if end-next.from >= bestEnd-byEnd[bestEnd].from {
 			bestEnd = end
 		}
 	}
@@ -266,7 +268,8 @@ func (s *salvage) rebuildManifest(ctx context.Context, p *Partition, origins []k
 			return err
 		}
 		key := run[i].key
-		if i, p.End = i+1, key.EndOffset; tail == nil {
+		i, p.End = i+1, key.EndOffset
+		if tail == nil {
 			p.Start, p.Items, p.Bytes = p.End, nil, 0
 			continue
 		}

@@ -92,7 +92,8 @@ func (w *Writer) checkNewest(ctx context.Context) {
 	root := w.newest()
 	damage, err := w.findDamage(objectstore.WithFlow(ctx, w), root.id(), root)
 	if err != nil {
-		if w.checkAt = time.Now().Add(checkRetry); ctx.Err() == nil {
+		w.checkAt = time.Now().Add(checkRetry)
+		if ctx.Err() == nil {
 			w.options.Logger.Warn("failed to check the latest checkpoint, retrying", "err", err)
 		}
 		return
@@ -127,7 +128,8 @@ func (w *Writer) countRepairs(next *Root) {
 			repaired++
 		}
 	}
-	if w.rootDamaged = false; repaired > 0 {
+	w.rootDamaged = false
+	if repaired > 0 {
 		w.metrics.repairs.Add(float64(repaired))
 		w.options.Logger.Info("repaired the checkpoint", "objects", repaired, "checkpoint", next.Key())
 	}

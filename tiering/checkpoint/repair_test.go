@@ -37,7 +37,8 @@ func TestRepairReplacesEveryObjectOfAnIdleClusterWithinAnHour(t *testing.T) {
 					}
 				}
 				w.puts = nil
-				if w.pass(3 * time.Hour); len(w.puts) > 0 {
+				w.pass(3 * time.Hour)
+				if len(w.puts) > 0 {
 					t.Errorf("wrote %v for an intact checkpoint", w.puts)
 				}
 			})
@@ -55,7 +56,8 @@ func TestRepairAtStartupDoesNotHoldUpCheckpoints(t *testing.T) {
 			must(t, w.bucket.Delete(t.Context(), key))
 			w.fail(func(call objectstoretest.Call) bool { return wait > 0 && call.Key == key })
 			w.puts = nil
-			if w.begin(); len(w.puts) == 0 {
+			w.begin()
+			if len(w.puts) == 0 {
 				t.Error("no checkpoint was written")
 			}
 			w.fail(nil)

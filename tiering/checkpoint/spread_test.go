@@ -104,7 +104,8 @@ func TestShardsFollowThePartitions(t *testing.T) {
 		w.begin()
 		w.commit(medium, 7, entry(10, 20, 0))
 		w.pass(w.interval)
-		if w.expectSpread(256, 1050); w.shardsPut() != 1 {
+		w.expectSpread(256, 1050)
+		if w.shardsPut() != 1 {
 			t.Error("a restart and an upload did not write exactly one shard")
 		}
 
@@ -151,7 +152,8 @@ func TestAChangeOfTheShardCountSurvivesFailures(t *testing.T) {
 						shards, partitions = 64, 25
 					}
 					w.fail(nil)
-					if w.meta.propose = nil; then == "restart" {
+					w.meta.propose = nil
+					if then == "restart" {
 						w.begin()
 					}
 					w.pass(w.interval)
@@ -171,13 +173,15 @@ func TestALostShardIsSalvagedAndRepairedAfterAChangeOfTheShardCount(t *testing.T
 		ref := w.read().Root.refs()[shardOfTopic(topic.ID, 256)]
 		must(t, w.bucket.Delete(t.Context(), ref.key(ours)))
 		saved, err := Salvage(t.Context(), w.bucket, ours)
-		if must(t, err); len(saved.Topics) != 2 || saved.Topics[0].Name != "a" || len(saved.Topics[0].Partitions) != 25 ||
+		must(t, err)
+		if len(saved.Topics) != 2 || saved.Topics[0].Name != "a" || len(saved.Topics[0].Partitions) != 25 ||
 			len(saved.Topics[1].Partitions) != 50 || len(saved.LostShards) == 0 {
 			t.Errorf("salvaged %d topics: %v", len(saved.Topics), saved.LostShards)
 		}
 		w.puts = nil
 		w.pass(checkInterval)
-		if w.expectSpread(256, 75); w.shardsPut() != 1 {
+		w.expectSpread(256, 75)
+		if w.shardsPut() != 1 {
 			t.Error("the repair did not write exactly one shard")
 		}
 	})

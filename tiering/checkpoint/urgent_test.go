@@ -67,7 +67,8 @@ func TestANewControllerWritesTheUrgentChangeThatItsPredecessorMissed(t *testing.
 	inFleet(t, func(t *testing.T, f *fleet) {
 		f.stop(1)
 		f.editACL(1, (*image.Image).WithACL)
-		if f.elect(3); len(f.read().Access.ACLs) != 1 {
+		f.elect(3)
+		if len(f.read().Access.ACLs) != 1 {
 			t.Error("the ACL is in no checkpoint")
 		}
 	})

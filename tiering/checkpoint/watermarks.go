@@ -168,7 +168,8 @@ func (w *Writer) inherited(ctx context.Context, img *image.Image, stored []mark)
 			if known[tp] || !isTiered(topic.Configs, p) {
 				continue
 			}
-			if wanted[tp] = predecessor; !slices.Contains(predecessors, predecessor) {
+			wanted[tp] = predecessor
+			if !slices.Contains(predecessors, predecessor) {
 				predecessors = append(predecessors, predecessor)
 			}
 		}

@@ -130,7 +130,8 @@ func TestADeletedTopicKeepsItsWatermarkAndCeilingUntilItIsGone(t *testing.T) {
 		f.pass(soon)
 		f.elect(3)
 		f.pass(soon)
-		if f.expectOffset(70); len(f.read().Deleted) != 1 || f.saved().Ceiling != 40 {
+		f.expectOffset(70)
+		if len(f.read().Deleted) != 1 || f.saved().Ceiling != 40 {
 			t.Errorf("the checkpoint has %+v", f.read().Deleted)
 		}
 		f.change(image.Delta{DeletedChanged: []kafka.TopicID{events.ID}}, func(img *image.Image) *image.Image {
@@ -214,7 +215,8 @@ func TestABurstGetsAnEarlyCheckpointAndNoAlarm(t *testing.T) {
 		written := f.checkpointsOf(func() {
 			f.produce(1_000_000, 3*sampleInterval, quiet)
 			f.produce(1_000_000, 5*time.Minute, func(end int64) {
-				if quiet(end); f.saved().Watermark.Ceiling(0, 0) < end {
+				quiet(end)
+				if f.saved().Watermark.Ceiling(0, 0) < end {
 					t.Fatalf("the log ends at %d, and the checkpoint has %+v", end, f.saved().Watermark)
 				}
 			})

@@ -114,7 +114,8 @@ type converter struct {
 func (c *converter) advance(bytes int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.done = min(c.done+bytes, c.total); c.options.Progress != nil {
+	c.done = min(c.done+bytes, c.total)
+	if c.options.Progress != nil {
 		c.options.Progress(c.done/2, c.total/2)
 	}
 }

@@ -201,7 +201,8 @@ func (l *leaderless) gainsFrom(e *backup.Entry) bool {
 		return false
 	}
 	tier, epoch, end := tierOf(l.spec), e.LeaderEpoch, e.End
-	if l.backedUp = e.End; e.Problem != "" {
+	l.backedUp = e.End
+	if e.Problem != "" {
 		epoch = e.EndEpoch
 	}
 	if l.stableOnly {

@@ -213,7 +213,8 @@ func (b *brokerRole) awaitTemporary(s step) error {
 	if before, known := b.temporary[s]; known {
 		files = slices.DeleteFunc(files, func(file string) bool { return !slices.Contains(before, file) })
 	}
-	if b.temporary[s] = files; len(files) > 0 {
+	b.temporary[s] = files
+	if len(files) > 0 {
 		return waitingFor("the deletion of the temporary file %s", files[0])
 	}
 	return nil

@@ -207,7 +207,8 @@ func (r *Eraser) readNext(ctx context.Context, room *rewrite.Room, topic kafka.T
 		if p, found = r.options.Metadata.Image().PartitionByID(tp); !found {
 			return 0, fmt.Errorf("the topic was deleted: %w", kafka.UnknownTopicID)
 		}
-		if entries = nil; p.Tier != nil {
+		entries = nil
+		if p.Tier != nil {
 			tree, entries, err = r.segments(ctx, tp, t.covered.Next, t.covered.End)
 		}
 		if len(entries) == 0 {
@@ -260,7 +261,8 @@ func (c *count) counter(t *target, into *Estimate) func(record.Batch) error {
 			into.withTerm++
 		}
 		if m.Undecodable != nil {
-			if into.Undecodable++; len(into.Examples) < maxExamples {
+			into.Undecodable++
+			if len(into.Examples) < maxExamples {
 				into.Examples = append(into.Examples, Undecoded{t.partition, offset, m.Undecodable.Error()})
 			}
 		}
@@ -324,7 +326,8 @@ func (c *count) add(t *target, next int64, parts ...Estimate) {
 			c.estimate.Obstacles = slices.Concat(c.estimate.Obstacles, part.Obstacles)
 		}
 		c.estimate.withTerm += part.withTerm
-		if c.estimate.Undecodable += part.Undecodable; len(part.Examples) > 0 {
+		c.estimate.Undecodable += part.Undecodable
+		if len(part.Examples) > 0 {
 			all := append(c.estimate.Examples, part.Examples...) //nolint:gocritic // it is assigned below
 			slices.SortFunc(all, func(a, b Undecoded) int {
 				return cmp.Or(cmp.Compare(a.Partition, b.Partition), cmp.Compare(a.Offset, b.Offset))

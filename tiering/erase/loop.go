@@ -95,7 +95,8 @@ func (l *loop) run(ctx context.Context) {
 		for _, tried := range next {
 			wait = min(wait, time.Until(tried.retryAt))
 		}
-		if pending = next; retry.SleepUntil(ctx, wait, l.wake) != nil || ctx.Err() != nil {
+		pending = next
+		if retry.SleepUntil(ctx, wait, l.wake) != nil || ctx.Err() != nil {
 			return
 		}
 	}

@@ -97,7 +97,8 @@ func (t *target) visitor(match func(offset, timestampMs int64, m *keylist.Match)
 		}
 		_ = records.Reset(batch) // records.Err returns the error
 		for records.Next() {
-			if seen++; seen%record.ChooserRecords == 0 {
+			seen++
+			if seen%record.ChooserRecords == 0 {
 				t.heavy.Yield()
 			}
 			if m := f.find(batch, records.Record()); m != nil {

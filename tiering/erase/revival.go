@@ -73,7 +73,8 @@ func (r *Eraser) checkRevivals(ctx context.Context, topic kafka.TopicID, list *k
 		first := versions{listed: math.MaxInt64}
 		for _, key := range v.keys {
 			if key.older >= 0 && !key.superseded {
-				if count++; key.listed < first.listed {
+				count++
+				if key.listed < first.listed {
 					first = *key
 				}
 			}

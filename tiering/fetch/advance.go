@@ -25,7 +25,8 @@ func (c *chunks) advance(s *stream, to cursor) {
 			c.handOver(k)
 			continue
 		}
-		if i++; k.id.upload == to.entry.UploadID && k.contains(to.position) {
+		i++
+		if k.id.upload == to.entry.UploadID && k.contains(to.position) {
 			current = k
 		}
 	}
@@ -101,7 +102,8 @@ func (c *chunks) delivered(v *visit, bytes int64, next cursor, last *chunk) ahea
 	}
 	s.last = s.next
 	c.advance(s, next)
-	if s.turnBytes += bytes; !c.continuesTurn(s) {
+	s.turnBytes += bytes
+	if !c.continuesTurn(s) {
 		s.ticket, s.turnBytes = 0, 0
 	}
 	return c.planAhead(s, last, now)

@@ -124,7 +124,8 @@ func (c *chunk) moveTo(to *chunkList) {
 		c.list.Remove(c.place)
 		c.list.bytes -= c.cost
 	}
-	if c.list, c.place = to, nil; to != nil {
+	c.list, c.place = to, nil
+	if to != nil {
 		c.place = to.PushBack(c)
 		to.bytes += c.cost
 	}
@@ -191,7 +192,8 @@ func (c *chunks) assign(k *chunk, to *stream) {
 		k.charged = nil
 	}
 	if from := k.owner; from != to {
-		if k.owner = to; to != nil {
+		k.owner = to
+		if to != nil {
 			to.chunks = append(to.chunks, k)
 		}
 		if from != nil {

@@ -142,7 +142,8 @@ func (c *chunks) planFor(d *demand) (p plan) {
 			id = c.downloadAt(d.stream, kind, p.tail, p.end)
 		}
 		next := missingChunk{id: id, position: id.index * id.kind.bytes(p.tail)}
-		if next.size = min(id.kind.bytes(p.tail), p.tail.DataBytes-next.position); !onDisk {
+		next.size = min(id.kind.bytes(p.tail), p.tail.DataBytes-next.position)
+		if !onDisk {
 			next.cost = capacityFor(next.size) + chunkOverhead
 			if id == d.firstID() && isSmall(d.entry) {
 				next.cost += p.tail.MemoryBytes()
@@ -208,7 +209,8 @@ func (c *chunks) grant(d *demand, p plan) {
 		c.hold(k, d.stream)
 		d.chunks = append(d.chunks, k)
 	}
-	if c.finish(d, nil); d.isAhead() && d.moveOn(p.end) {
+	c.finish(d, nil)
+	if d.isAhead() && d.moveOn(p.end) {
 		c.enqueue(d, aheadTickets+c.nextNumber())
 	}
 }

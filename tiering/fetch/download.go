@@ -108,7 +108,8 @@ func (c *chunks) fetch(next *chunk, from *source, f *flow) {
 	}
 	written := next.err == nil && keep.Fill(next.data, next.origin)
 	c.mu.Lock()
-	if c.offered = without(c.offered, next); written {
+	c.offered = without(c.offered, next)
+	if written {
 		c.stored(next, true)
 	}
 	c.mu.Unlock()
@@ -174,7 +175,8 @@ func (c *chunks) readChunk(ctx context.Context, next *chunk, from *source) error
 		c.reader.metrics.gets.WithLabelValues("chunk").Inc()
 		return c.reader.codec.Read(ctx, c.reader.bucket, from.key, from.tail, next.position+start, next.data[start:end])
 	}
-	if next.data = next.buffer; isSmall(from.entry) && next.id == from.firstID() {
+	next.data = next.buffer
+	if isSmall(from.entry) && next.id == from.firstID() {
 		next.tail = from.tail
 	}
 	half := next.size / 2 / from.tail.ChunkBytes * from.tail.ChunkBytes

@@ -54,7 +54,8 @@ func (c *poller) longestWait(ctx context.Context, p int, pause time.Duration) (l
 			c.t.Error(err)
 			break
 		}
-		if longest = max(longest, time.Since(since)); c.offsets[p] > before {
+		longest = max(longest, time.Since(since))
+		if c.offsets[p] > before {
 			time.Sleep(pause)
 			since = time.Now()
 		}
@@ -117,7 +118,8 @@ func TestHoleAtTheEndOfASegmentIsPassedOnce(t *testing.T) {
 			})
 			end()
 			must(t, got.err)
-			if got.result.Release(); got.result.NextOffset == r.next {
+			got.result.Release()
+			if got.result.NextOffset == r.next {
 				return
 			}
 			synctest.Wait()

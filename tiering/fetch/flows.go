@@ -225,7 +225,8 @@ func (c *chunks) cancel(err error, meets func(*demand) bool) {
 func (c *chunks) stop() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.stopped = true; c.timer != nil {
+	c.stopped = true
+	if c.timer != nil {
 		c.timer.Stop()
 	}
 	c.dispatch()

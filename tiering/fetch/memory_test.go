@@ -46,7 +46,8 @@ func TestRepeatedReplayBySlowClientsStaysWithinTheMemory(t *testing.T) {
 				}
 			}
 			clients.Wait()
-			if t.Logf("replay %d: chunks use %d MiB", replay, most/mib); most > 2*memory {
+			t.Logf("replay %d: chunks use %d MiB", replay, most/mib)
+			if most > 2*memory {
 				t.Errorf("replay %d exceeds twice the limit of %d MiB", replay, memory/mib)
 			}
 			synctest.Wait()

@@ -101,7 +101,8 @@ func (o *object) load(ctx context.Context, position, size int64) error {
 // object's tail and, if the tail was already loaded, for the given range of the data. It releases keep when it returns.
 func (o *object) await(ctx context.Context, position, size int64, keep *chunk) error {
 	chunks := &o.reader.chunks
-	if o.close(keep); keep != nil {
+	o.close(keep)
+	if keep != nil {
 		defer chunks.release(keep)
 	}
 	o.tail = nil

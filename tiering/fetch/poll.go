@@ -108,7 +108,8 @@ func (c *chunks) beginRead(tp kafka.TopicIDPartition, req storage.RemoteReadRequ
 	defer c.mu.Unlock()
 	now := time.Now()
 	s := c.streamAt(tp, req.Consumer, req.Offset, now)
-	if s.reads++; req.Claim == nil {
+	s.reads++
+	if req.Claim == nil {
 		s.addWaiters(1, now)
 	}
 	return &visit{stream: s, from: s.next, began: now, sequential: s.isSequential(), hasRoom: s.ready, claim: req.Claim}
@@ -129,7 +130,8 @@ func (c *chunks) end(v *visit) {
 	defer c.mu.Unlock()
 	s := v.stream
 	s.notReady()
-	if s.reads--; v.claim == nil {
+	s.reads--
+	if v.claim == nil {
 		s.addWaiters(-1, time.Now())
 	}
 	if s.flow != nil && s.flow.urgent == s {

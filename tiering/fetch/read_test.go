@@ -140,7 +140,8 @@ func TestHeldDataOutlivesItsChunk(t *testing.T) {
 			must(t, err)
 			result.Release()
 		}
-		if synctest.Wait(); reader.chunks.known[remoteSegment{entry: r.entries[0]}.firstID()] != nil {
+		synctest.Wait()
+		if reader.chunks.known[remoteSegment{entry: r.entries[0]}.firstID()] != nil {
 			t.Error("the first chunk is still there")
 		}
 		if checksum(first.Data) != before || !bytes.HasPrefix(r.data[0], first.Data) {
@@ -284,7 +285,8 @@ func TestAHoleAtTheEndOfASegmentIsCrossed(t *testing.T) {
 		// Nothing is committed there yet.
 		got := <-startRead(context.Background(), reader,
 			storage.RemoteReadRequest{Offset: 17, MaxBytes: 1, AtLeastOne: true, UpTo: 18})
-		if must(t, got.err); len(got.result.Data) != 0 || got.result.NextOffset != 17 {
+		must(t, got.err)
+		if len(got.result.Data) != 0 || got.result.NextOffset != 17 {
 			t.Errorf("%+v", got.result)
 		}
 		got.result.Release()
@@ -371,7 +373,8 @@ func TestAnOutageIsRetriable(t *testing.T) {
 		if _, err := r.read(reader, 0, 1); kafka.CodeOf(err) != kafka.KafkaStorageError {
 			t.Errorf("%v", err)
 		}
-		if synctest.Wait(); reader.chunks.bytes() != reader.chunks.tails.bytes || len(reader.chunks.known) != 1 {
+		synctest.Wait()
+		if reader.chunks.bytes() != reader.chunks.tails.bytes || len(reader.chunks.known) != 1 {
 			t.Errorf("a failed download leaves %d bytes in the books", reader.chunks.bytes())
 		}
 		r.reject = nil

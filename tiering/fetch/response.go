@@ -52,7 +52,8 @@ func (r *Reader) buildResponse(ctx context.Context, parts []part,
 	}
 	data := result.Data
 	result.Release = func() {
-		if release(); kept == nil {
+		release()
+		if kept == nil {
 			r.buffers.give(data)
 		} else {
 			r.chunks.release(kept)
@@ -165,7 +166,8 @@ func (r *Reader) holdChunk(ctx context.Context, v *visit, in *chunk) error {
 func (r *Reader) sent(in *chunk) {
 	r.chunks.mu.Lock()
 	defer r.chunks.mu.Unlock()
-	if in.responseRefs--; in.responseRefs == 0 {
+	in.responseRefs--
+	if in.responseRefs == 0 {
 		r.releaseResponse(in.size)
 	}
 }

@@ -43,7 +43,8 @@ func TestPartitionBesideLocalRecordsIsNotStarvedOfMemoryForResponses(t *testing.
 			end()
 			got := <-done
 			must(t, got.err)
-			if got.result.Release(); got.result.Size() > 0 {
+			got.result.Release()
+			if got.result.Size() > 0 {
 				return
 			}
 			time.Sleep(70 * time.Millisecond)

@@ -122,7 +122,8 @@ func (c *chunks) displace(old *chunk, by priority, now time.Time) (evicted bool)
 // stored makes a chunk that was offered to the disk cache the first to be evicted from memory. It skips a chunk that
 // another read holds, whose memory would then be unaccounted for. The caller must hold mu.
 func (c *chunks) stored(old *chunk, written bool) {
-	if old.ahead = old.ahead && !written; old.list != nil && old.holders <= old.responseRefs+1 {
+	old.ahead = old.ahead && !written
+	if old.list != nil && old.holders <= old.responseRefs+1 {
 		c.assign(old, nil)
 		c.idle.MoveToFront(old.place)
 	}

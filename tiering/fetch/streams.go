@@ -176,7 +176,8 @@ func (c *chunks) stopStream(s *stream) {
 	for len(s.demands) > 0 {
 		c.finish(s.demands[0], errAbandoned)
 	}
-	if f.streams--; f.streams == 0 {
+	f.streams--
+	if f.streams == 0 {
 		delete(c.flows, f.key)
 	}
 	c.active.Remove(s.place)

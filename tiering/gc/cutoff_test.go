@@ -51,7 +51,8 @@ func (v *view) GarbageFrom(first command.CollectedObject) iter.Seq2[command.Garb
 			start = slices.IndexFunc(v.garbage, func(piece command.Garbage) bool { return piece.Object() == first })
 		}
 		for _, piece := range v.garbage[start:] {
-			if v.read.Add(1); !yield(piece, nil) {
+			v.read.Add(1)
+			if !yield(piece, nil) {
 				return
 			}
 		}

@@ -24,7 +24,8 @@ func (c *Collector) skip(ctx context.Context, err error) error {
 	if err == nil || c.allFail(ctx) {
 		return err
 	}
-	if c.skipped.count++; c.skipped.first == nil {
+	c.skipped.count++
+	if c.skipped.first == nil {
 		c.skipped.first = err
 	}
 	return nil

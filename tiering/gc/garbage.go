@@ -179,7 +179,8 @@ func byTree(pieces []command.Garbage) (ranges []expiredRange) {
 			indexes[tree{piece.Partition, piece.Tree}] = i
 		}
 		r := &ranges[i]
-		if r.covered = append(r.covered, piece.Object()); piece.Whole || !r.Whole && piece.To > r.To {
+		r.covered = append(r.covered, piece.Object())
+		if piece.Whole || !r.Whole && piece.To > r.To {
 			r.Garbage = piece
 		}
 	}
@@ -307,7 +308,8 @@ func (c *Collector) deleteLapsed(ctx context.Context, lapsed map[kafka.TopicIDPa
 	for tp, partition := range lapsed {
 		f, news := found{partition: tp}, false
 		for upload, last := range partition.uploads {
-			if f.uploads = append(f.uploads, upload); last {
+			f.uploads = append(f.uploads, upload)
+			if last {
 				f.collected = append(f.collected, command.CollectedObject{Partition: tp, UploadID: upload})
 			}
 			news = news || last || !c.listed[upload]

@@ -53,7 +53,8 @@ func (c *Collector) findIndexes(ctx context.Context, batch []found) (indexes []s
 		if err != nil {
 			return nil, fmt.Errorf("find the indexes of deleted segments: %w", err)
 		}
-		if indexes = append(append(indexes, search.found...), orphans...); search.empty {
+		indexes = append(append(indexes, search.found...), orphans...)
+		if search.empty {
 			c.unindexed[search.prefix] = true
 		}
 	}
@@ -122,7 +123,8 @@ func (c *Collector) indexSearches(batch []found) (searches []*indexSearch) {
 }
 
 func (c *Collector) listIndexes(ctx context.Context, s *indexSearch) (*indexSearch, error) {
-	if s.empty = s.probe; s.probe {
+	s.empty = s.probe
+	if s.probe {
 		err := c.options.Bucket.List(ctx, s.prefix, "", func(objectstore.ObjectInfo) error {
 			s.empty = false
 			return fs.SkipAll

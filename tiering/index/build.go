@@ -115,7 +115,8 @@ func NewBuilder(options BuildOptions) *Builder {
 // Add indexes the segment's next batch. It fails only if the scratch file or the schema registry does.
 func (b *Builder) Add(batch record.Batch) error {
 	current := b.blockFor(batch)
-	if b.position += int64(len(batch)); batch.IsControl() {
+	b.position += int64(len(batch))
+	if batch.IsControl() {
 		return nil
 	}
 	_ = b.records.Reset(batch) // Err returns the error
@@ -182,7 +183,8 @@ func (b *Builder) decode(frame schema.Frame) (decoded schema.Decoded, err error)
 			b.writers[frame.ID] = writer
 		}
 	}
-	if in.writers |= writer; err == nil {
+	in.writers |= writer
+	if err == nil {
 		decoded, err = b.schemas.Decode(frame)
 	}
 	if err != nil {
@@ -196,7 +198,8 @@ func (b *Builder) add(position int, value []byte) {
 	into := &b.bins[hash>>(hashBits-maxPageBits)]
 	if size := len(into.entries); size == binEntries {
 		// Spill only if removing duplicates frees little, so that a frequent value takes no more room than its blocks.
-		if b.compact(into); len(into.entries) > binEntries/2 {
+		b.compact(into)
+		if len(into.entries) > binEntries/2 {
 			b.spill(into)
 		}
 	} else if size == cap(into.entries) { // append would allocate more than binEntries
@@ -233,7 +236,8 @@ func (b *Builder) load(dst []entry, from *bin) ([]entry, error) {
 		if _, err := b.spool.ReadAt(data, r.position); err != nil {
 			return nil, err
 		}
-		if b.encoded = data; crc32.Checksum(data, objectstore.Castagnoli) != r.checksum {
+		b.encoded = data
+		if crc32.Checksum(data, objectstore.Castagnoli) != r.checksum {
 			return nil, errors.New("the scratch file is corrupt")
 		}
 		for ; len(data) > 0; data = data[entryBytes:] {

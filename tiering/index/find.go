@@ -74,7 +74,8 @@ func (f *Finder) Lookup(ctx context.Context, tree *manifest.Tree, indexed []stri
 			answer.More, answer.Next = true, one.Next
 			break
 		}
-		if watchdog.Progress(ctx); asksFields {
+		watchdog.Progress(ctx)
+		if asksFields {
 			answer.Add(one.Fields)
 		}
 		for _, r := range one.Skips {
@@ -89,7 +90,8 @@ func (f *Finder) Lookup(ctx context.Context, tree *manifest.Tree, indexed []stri
 func (f *Finder) lookUpIn(ctx context.Context, key segment.Key, entry command.SegmentEntry, lookup skip.Lookup) (
 	answer skip.Answer, err error,
 ) {
-	if answer.Next = entry.BaseOffset; manifest.HasLost(entry) { // a reader must fail at lost offsets
+	answer.Next = entry.BaseOffset
+	if manifest.HasLost(entry) { // a reader must fail at lost offsets
 		return answer, nil
 	}
 	header, err := ReadHeader(ctx, f.bucket, key, entry.DataBytes)

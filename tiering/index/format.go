@@ -99,14 +99,16 @@ func (h *Header) valueBits() int { return hashBits - h.pageBits + h.blockBits() 
 func (h *Header) encode(pageSizes []int) []byte {
 	dst := append([]byte(magic), version, 0, 0, 0, 0)
 	dst = appendText(append(dst, h.salt[:]...), h.segment.String())
-	if dst = appendTexts(dst, h.Terms); slices.ContainsFunc(h.Terms, skip.IsField) {
+	dst = appendTexts(dst, h.Terms)
+	if slices.ContainsFunc(h.Terms, skip.IsField) {
 		dst[len(magic)] = fieldsVersion
 		dst = appendTexts(dst, h.Writers)
 	}
 	dst = binary.AppendUvarint(dst, uint64(len(h.blocks)))
 	previous := block{start: h.segment.BaseOffset}
 	for _, b := range h.blocks {
-		if dst = binary.AppendUvarint(dst, uint64(b.start-previous.start)); b.details == previous.details {
+		dst = binary.AppendUvarint(dst, uint64(b.start-previous.start))
+		if b.details == previous.details {
 			dst = append(dst, b.flags)
 		} else {
 			dst = append(binary.AppendUvarint(append(dst, b.flags|detailed), b.writers), b.traits[:len(h.Terms)]...)

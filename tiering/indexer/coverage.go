@@ -44,7 +44,8 @@ func (p *partition) snapshot() snapshot {
 			s.IndexedBytes, s.Indexes, s.IndexBytes = s.IndexedBytes+r.entry.ObjectBytes, s.Indexes+1, s.IndexBytes+r.indexBytes
 			continue
 		}
-		if s.PendingBytes += r.entry.ObjectBytes; r.failure != nil && s.Err == "" {
+		s.PendingBytes += r.entry.ObjectBytes
+		if r.failure != nil && s.Err == "" {
 			s.Err = r.failure.Error()
 		}
 	}

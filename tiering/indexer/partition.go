@@ -128,7 +128,8 @@ func (x *Indexer) refresh(ctx context.Context, p *partition) error {
 	if err := update(ctx, p); err != nil {
 		return err
 	}
-	if p.queue(); len(p.pending) == 0 {
+	p.queue()
+	if len(p.pending) == 0 {
 		p.succeeded()
 	}
 	return nil

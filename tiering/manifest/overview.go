@@ -58,7 +58,8 @@ func overviewOf(tier *image.TierState, items []command.Item) Overview {
 	}
 	since, recent := items[len(items)-1].Summary().LastAppendedAt-time.Hour.Milliseconds(), len(items)
 	for recent > 0 && items[recent-1].Summary().LastAppendedAt > since {
-		if recent--; len(items)-recent <= recentItems {
+		recent--
+		if len(items)-recent <= recentItems {
 			cuts = append(cuts, recent)
 		}
 	}
@@ -68,7 +69,8 @@ func overviewOf(tier *image.TierState, items []command.Item) Overview {
 	ranges := make([]command.Summary, len(cuts)-1)
 	for i := range ranges {
 		run := items[cuts[i]:cuts[i+1]]
-		if ranges[i] = run[0].Summary(); len(run) > 1 {
+		ranges[i] = run[0].Summary()
+		if len(run) > 1 {
 			ranges[i] = command.Summarize(run)
 			ranges[i].Level = LevelRun
 		}
@@ -131,7 +133,8 @@ func (m *Manifests) Apply(img *image.Image, delta image.Delta) {
 		for i, partition := range topic.Partitions {
 			tp := kafka.TopicIDPartition{ID: topic.ID, Partition: int32(i)}
 			// The topic id may have existed before, with unrelated tier state versions.
-			if delete(o.known, tp); partition.Tier != nil {
+			delete(o.known, tp)
+			if partition.Tier != nil {
 				o.changed[tp] = struct{}{}
 			}
 		}

@@ -43,7 +43,8 @@ func TestAnOverviewAddsUpAndListsTheItemsAtTheStartOffsets(t *testing.T) {
 				want = command.Summarize(rest[:count])
 				want.Level = manifest.LevelRun
 			}
-			if rest = rest[count:]; got != want {
+			rest = rest[count:]
+			if got != want {
 				t.Fatalf("%+v is not %+v", got, want)
 			}
 		}
@@ -73,7 +74,8 @@ func TestAnOverviewIsReadOnceForEachChangeBeforeItIsNeeded(t *testing.T) {
 		defer cancel()
 		go m.Run(ctx)
 		for i, delta := range []image.Delta{{Reset: true}, {TierChanged: []kafka.TopicIDPartition{tp}}, {Reset: true}} {
-			if s.set(segments(5 + i)); delta.Reset {
+			s.set(segments(5 + i))
+			if delta.Reset {
 				s.tier.Version = 1
 			}
 			m.Apply(s.Image(), delta)

@@ -46,7 +46,8 @@ func (t *Tree) scan(ctx context.Context, items []command.Item, from, to int64,
 	// advance yields the items up to and including the next reference.
 	advance := func() bool {
 		for sealed := false; !sealed && next < len(items); next++ {
-			if _, sealed = items[next].(command.Reference); !yield(items[next], nil) {
+			_, sealed = items[next].(command.Reference)
+			if !yield(items[next], nil) {
 				return false
 			}
 		}

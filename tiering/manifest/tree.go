@@ -135,7 +135,8 @@ func (t *Tree) walk(ctx context.Context, items []command.Item, from, to int64,
 	next := 0
 	yieldThroughReference := func() bool {
 		for sealed := false; !sealed && next < len(items); next++ {
-			if _, sealed = items[next].(command.Reference); !yield(items[next], nil) {
+			_, sealed = items[next].(command.Reference)
+			if !yield(items[next], nil) {
 				return false
 			}
 		}

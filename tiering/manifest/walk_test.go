@@ -52,7 +52,8 @@ func TestAWalkThatEndsEarlyLoadsLittle(t *testing.T) {
 		for wanted, loads := range map[int]int64{1: 1, 3: 5} {
 			s, _ := manyLeaves(t)
 			for range s.tree(s.manifests(0)).Segments(t.Context(), 0, math.MaxInt64) {
-				if wanted--; wanted == 0 {
+				wanted--
+				if wanted == 0 {
 					break
 				}
 			}

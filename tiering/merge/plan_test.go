@@ -45,7 +45,8 @@ func (m *model) merge(l limits) {
 	history := func(from int64) iter.Seq[command.Summary] { return slices.Values(m.objects[m.index(from):]) }
 	for {
 		next := plan(history, m.at, l)
-		if m.at = next.after; next.run == nil {
+		m.at = next.after
+		if next.run == nil {
 			return
 		}
 		sum, first := sumOf(next.run), m.index(next.run[0].BaseOffset)
@@ -81,7 +82,8 @@ func TestTenYearsBecomeFewObjectsAndAreWrittenFewTimes(t *testing.T) {
 	} {
 		var m model
 		for range tenYears {
-			if m.upload(c.bytes()); !c.backlog {
+			m.upload(c.bytes())
+			if !c.backlog {
 				m.merge(forEver)
 			}
 		}
@@ -92,7 +94,8 @@ func TestTenYearsBecomeFewObjectsAndAreWrittenFewTimes(t *testing.T) {
 			t.Errorf("%s: at most %d objects and %v times were expected", c.name, most, c.times)
 		}
 		m.at, m.written = cursor{}, 0
-		if m.merge(forEver); m.written > 0 {
+		m.merge(forEver)
+		if m.written > 0 {
 			t.Errorf("%s: a restart writes %d bytes again", c.name, m.written)
 		}
 	}

@@ -185,7 +185,8 @@ func (l *Limiter) admit() {
 			return
 		}
 		slot := f.queue.Remove(f.queue.Front()).(*Slot)
-		if l.waiting = slices.Delete(l.waiting, turn, turn+1); f.queue.Len() > 0 {
+		l.waiting = slices.Delete(l.waiting, turn, turn+1)
+		if f.queue.Len() > 0 {
 			l.waiting = append(l.waiting, f)
 		}
 		f.inFlight++

@@ -221,7 +221,8 @@ func (m *Memory) Delete(ctx context.Context, keys ...string) error {
 		delete(m.objects, key)
 		delete(m.etags, key)
 		for _, dir := range Parents(key) {
-			if m.dirs[dir]--; m.dirs[dir] == 0 {
+			m.dirs[dir]--
+			if m.dirs[dir] == 0 {
 				delete(m.dirs, dir)
 			}
 		}

@@ -110,7 +110,8 @@ func (m *Memory) DeleteVersion(ctx context.Context, version Version) error {
 		m.set(key, rest[last].data)
 		rest = rest[:last]
 	}
-	if delete(m.history.byKey, key); len(rest) > 0 {
+	delete(m.history.byKey, key)
+	if len(rest) > 0 {
 		m.history.byKey[key] = rest
 	}
 	return nil

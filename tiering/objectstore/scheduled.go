@@ -106,7 +106,8 @@ func (s *Scheduled) race(ctx context.Context, budget *repeats, bytes int, reques
 		defer close(repeated)
 		s.repeat(second, budget, bytes)
 	})
-	if first.run(); !timer.Stop() {
+	first.run()
+	if !timer.Stop() {
 		<-repeated
 	}
 	return r.winner.Load()

@@ -137,7 +137,8 @@ func TestRepeatsAddAtMostFivePercent(t *testing.T) {
 		s := newScheduledStore(t)
 		const reads = 2000
 		for i := range reads {
-			if s.delay(); i%12 == 0 {
+			s.delay()
+			if i%12 == 0 {
 				s.delay(objectstoretest.Delay(time.Second))
 			}
 			s.read(t.Context())

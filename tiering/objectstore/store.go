@@ -57,7 +57,8 @@ func (s *Store) Run(ctx context.Context) error {
 			continue
 		}
 		s.logger.Error("object store is not usable", "err", err)
-		if wait = probeInterval; !s.backend.Traits().Local && errors.Is(err, ErrUnavailable) {
+		wait = probeInterval
+		if !s.backend.Traits().Local && errors.Is(err, ErrUnavailable) {
 			wait = askInterval // the probe has already waited
 		}
 	}

@@ -81,7 +81,8 @@ func (c *checker) gather(ctx context.Context, record command.BucketRecord) (*evi
 	if err != nil {
 		return nil, err
 	}
-	if c.read = e.read; len(e.generations) > 0 {
+	c.read = e.read
+	if len(e.generations) > 0 {
 		c.oldest = e.generations[0].number
 	}
 	return e, nil

@@ -258,7 +258,8 @@ func TestACheckPassesOverFewDeleteMarkers(t *testing.T) {
 			must(t, bucket.Delete(t.Context(), checkpoint.KeyOf(first, n.record.Checkpoints[i-1])))
 		}
 		bucket.TakePassed()
-		if must(t, n.Check(t.Context())); bucket.TakePassed() > keptObjects {
+		must(t, n.Check(t.Context()))
+		if bucket.TakePassed() > keptObjects {
 			t.Fatalf("the check after checkpoint %d passes over more than %d delete markers", i, keptObjects)
 		}
 	}

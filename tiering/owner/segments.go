@@ -56,7 +56,8 @@ func (c *checker) checkSegments(ctx context.Context, v *verdict) (*StopError, er
 	if err := search.confirm(ctx, missing); err != nil {
 		return nil, err
 	}
-	if c.missing = missing; v.lost {
+	c.missing = missing
+	if v.lost {
 		return stop(WrongStore, "it lacks the latest checkpoint, and the remote segment %s", missing), nil
 	}
 	return stop(WrongStore, "it lacks the remote segment %s", missing), nil

@@ -79,7 +79,8 @@ func (c *checker) listBeyondLogs(ctx context.Context) (beyond []segment.Key, err
 			keys = slices.DeleteFunc(keys, func(key segment.Key) bool { return key.EndOffset <= end || !isAhead(img, key) })
 			mu.Lock()
 			defer mu.Unlock()
-			if beyond = append(beyond, keys...); err == nil && len(keys) == 0 {
+			beyond = append(beyond, keys...)
+			if err == nil && len(keys) == 0 {
 				delete(c.logEnds, tp)
 			}
 			return err

@@ -92,7 +92,8 @@ func (r *Repacker) recode(ctx context.Context, chunk []byte) (advice Advice, err
 		return advice, nil
 	}
 	before, err := r.codec.StoredSize(ctx, chunk[:size], true)
-	if advice.Bytes = int64(before); err != nil || advice.Codec == record.None {
+	advice.Bytes = int64(before)
+	if err != nil || advice.Codec == record.None {
 		advice.RecodedBytes = advice.Bytes
 		return advice, err
 	}

@@ -30,7 +30,8 @@ func TestAdviceCountsTheBatchesThatChunksCut(t *testing.T) {
 	stored := func(data []byte) (sum float64) {
 		for chunk := range slices.Chunk(data, segment.DefaultChunkBytes) {
 			size, err := r.codec.StoredSize(t.Context(), chunk, true)
-			if sum += float64(size); err != nil {
+			sum += float64(size)
+			if err != nil {
 				t.Fatal(err)
 			}
 		}

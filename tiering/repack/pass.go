@@ -148,7 +148,8 @@ func (p *pass) await(ctx context.Context, partition merge.Partition) error {
 				progress.Waiting = reason
 			}
 		})
-		if shown = reason; reason == "" {
+		shown = reason
+		if reason == "" {
 			return err
 		}
 		_ = retry.Sleep(ctx, pause) // the loop condition checks ctx
@@ -218,7 +219,8 @@ func (p *pass) packNext(ctx context.Context, partition merge.Partition, from, to
 		if err := p.count(partition, entries[0], packed, err); err != nil {
 			return from, err
 		}
-		if from, entries = entries[0].EndOffset, entries[1:]; p.hindered(ctx, partition) {
+		from, entries = entries[0].EndOffset, entries[1:]
+		if p.hindered(ctx, partition) {
 			break
 		}
 	}

@@ -35,7 +35,8 @@ func (r *Repacker) RunPostponed(ctx context.Context, postponed *pack.Postponed, 
 	for retry.Sleep(ctx, rest.Next()) == nil {
 		p := r.newPass(&run{}, newPace())
 		p.pace.set(bytesPerSecond())
-		if p.busy = busy; p.packPostponed(ctx, postponed) {
+		p.busy = busy
+		if p.packPostponed(ctx, postponed) {
 			rest.Reset()
 		}
 	}

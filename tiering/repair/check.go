@@ -103,7 +103,8 @@ func (t *Tracker) Confirm(ctx context.Context, id kafka.TopicIDPartition, from, 
 func (t *Tracker) examineRange(ctx context.Context, tree *manifest.Tree, from, to int64, content bool) (
 	end int64, first error,
 ) {
-	if end = from; from >= to {
+	end = from
+	if from >= to {
 		return end, nil
 	}
 	examine := func(ctx context.Context, item command.Item) (command.Item, error) {
@@ -113,7 +114,8 @@ func (t *Tracker) examineRange(ctx context.Context, tree *manifest.Tree, from, t
 	}
 	window := limit.Window[command.Item]{Items: objectstore.MaxRequests}
 	for item, err := range limit.Ordered(ctx, window, tree.Walk(ctx, from, to), examine) {
-		if first = cmp.Or(first, err); err != nil && !isDamage(err) {
+		first = cmp.Or(first, err)
+		if err != nil && !isDamage(err) {
 			break
 		}
 		if entry, isSegment := item.(command.SegmentEntry); isSegment && first == nil {

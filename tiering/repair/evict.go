@@ -74,7 +74,8 @@ func (t *Tracker) Evictable(wanted Eviction) (end int64) {
 	c := e.known[id]
 	if c != nil && time.Since(c.at) < confirmationLife && c.BaseOffset <= wanted.BaseOffset {
 		delete(e.known, id)
-		if end = min(max(end, c.end), wanted.EndOffset); wanted.DiskShort && c.storeFailed() {
+		end = min(max(end, c.end), wanted.EndOffset)
+		if wanted.DiskShort && c.storeFailed() {
 			return wanted.EndOffset
 		}
 		if c.err != nil || end == wanted.EndOffset {
@@ -133,7 +134,8 @@ func (e *evictions) finish(c *confirmation, end int64, err error) []func() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	c.at, c.end, c.err = time.Now(), end, err
-	if delete(e.failed, c.Partition); c.storeFailed() {
+	delete(e.failed, c.Partition)
+	if c.storeFailed() {
 		if time.Since(e.failedAt) >= failureLife {
 			e.failed = map[kafka.TopicIDPartition]bool{}
 		}

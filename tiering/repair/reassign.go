@@ -21,7 +21,8 @@ func (r *Repairer) ConfirmReassignment(ctx context.Context, id kafka.TopicIDPart
 	p.findSources(ctx, partition)
 	from, to := start, start
 	for _, s := range p.sources {
-		if from = min(from, s.start); !slices.Contains(partition.Removing, s.broker) {
+		from = min(from, s.start)
+		if !slices.Contains(partition.Removing, s.broker) {
 			to = min(to, s.start)
 		}
 	}

@@ -156,7 +156,8 @@ func (p *pass) run(ctx context.Context, objects []Object) (repaired bool) {
 			p.fail(object, err)
 		}
 		if errors.Is(err, objectstore.ErrUnavailable) || errors.Is(err, context.DeadlineExceeded) {
-			if failures++; failures == maxFailures {
+			failures++
+			if failures == maxFailures {
 				break
 			}
 		}

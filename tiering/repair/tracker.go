@@ -184,7 +184,8 @@ func (t *Tracker) forget(listed Object) {
 			return
 		}
 		t.count--
-		if delete(t.objects[key.Partition], key); len(t.objects[key.Partition]) == 0 {
+		delete(t.objects[key.Partition], key)
+		if len(t.objects[key.Partition]) == 0 {
 			delete(t.objects, key.Partition)
 		}
 	})

@@ -39,7 +39,8 @@ func (s *search) noteLaterWrites(p *planner, restored []checkpoint.Group) {
 	}
 	for tp, partition := range plan.partitions() {
 		end := listed[tp.ID].Partitions[tp.Partition].End
-		if partition.Seen = max(partition.Seen, end); partition.End < end {
+		partition.Seen = max(partition.Seen, end)
+		if partition.End < end {
 			plan.noteWrite(s.newest.Root.WrittenAt)
 		}
 		if !passed {

@@ -74,10 +74,12 @@ func TestACeilingLiesAboveAllThatAClientMayHaveSeen(t *testing.T) {
 	} {
 		plan, read := planOf(Partition{End: 100, Watermark: reported(150, 1)}), checkpointOf(checkpoint.Partition{End: 100})
 		read.Groups = test.groups
-		if plan.noteCommitted(read); test.change != nil {
+		plan.noteCommitted(read)
+		if test.change != nil {
 			test.change(plan)
 		}
-		if plan.SetCeilings(); plan.Topics[0].Partitions[0].Ceiling != test.want {
+		plan.SetCeilings()
+		if plan.Topics[0].Partitions[0].Ceiling != test.want {
 			t.Errorf("%s: the ceiling is %d, want %d", name, plan.Topics[0].Partitions[0].Ceiling, test.want)
 		}
 	}
@@ -90,7 +92,8 @@ func TestADeletedTopicGetsACeilingAboveItsSavedOffsets(t *testing.T) {
 		Topic:  checkpointOf(checkpoint.Partition{End: 100}).Topics[0],
 		Groups: []command.SavedGroup{{Name: "g", Offsets: []command.SavedOffset{{Offset: 130}}}},
 	}}})
-	if plan.SetCeilings(); plan.Deleted[0].Topic.Partitions[0].Ceiling != 130+margin {
+	plan.SetCeilings()
+	if plan.Deleted[0].Topic.Partitions[0].Ceiling != 130+margin {
 		t.Errorf("%+v", plan.Deleted[0].Topic.Partitions[0])
 	}
 }
@@ -129,7 +132,8 @@ func TestAPlanPassesWhatAReplacedSuccessorHasGivenOut(t *testing.T) {
 	successor.Topics[0].Configs = map[string]string{settings.RegistryLastID: "10009"}
 	own := Partition{End: 100, LeaderEpoch: 1002, Watermark: reported(150, 1)}
 	plan := planOf(own, own)
-	if plan.pass(successor); plan.NextProducerID != 0 || plan.Topics[0].Partitions[0].Seen != 0 {
+	plan.pass(successor)
+	if plan.NextProducerID != 0 || plan.Topics[0].Partitions[0].Seen != 0 {
 		t.Fatalf("a cluster that was not restored from this one has changed the plan: %+v", plan)
 	}
 	successor.Topics[0].Origins = []kafka.UUID{lostCluster, {0xa2}}

@@ -93,7 +93,8 @@ func (p *Plan) ChangelogsAhead() (ahead []ChangelogAhead) {
 				one.Intact = one.Intact && report.Known && report.Offset == topic.Partitions[i].End
 			}
 		}
-		if one.Inputs = slices.Sorted(maps.Keys(inputs)); len(one.Changelogs) > 0 {
+		one.Inputs = slices.Sorted(maps.Keys(inputs))
+		if len(one.Changelogs) > 0 {
 			ahead = append(ahead, one)
 		}
 	}

@@ -145,7 +145,8 @@ func (c *Checker) checkTopics(ctx context.Context, p *planner, topics []*Topic) 
 		} else if err == nil {
 			defects, err = c.checkTree(ctx, p.bucket, tree, j.Start)
 		}
-		if j.noteDefects(defects); err != nil {
+		j.noteDefects(defects)
+		if err != nil {
 			failures.Add(1)
 			j.Unchecked = err.Error()
 		}
@@ -156,7 +157,8 @@ func (c *Checker) checkTopics(ctx context.Context, p *planner, topics []*Topic) 
 		if err != nil {
 			return err
 		}
-		if done++; c.progress != nil {
+		done++
+		if c.progress != nil {
 			c.progress(done, len(jobs))
 		}
 	}
@@ -189,7 +191,8 @@ func (c *Checker) checkTree(ctx context.Context, bucket objectstore.Bucket, tree
 		}
 		from := max(start, items[0].Summary().BaseOffset)
 		defects, err := checkRange(ctx, bucket, tree, from, items[n-1].Summary().EndOffset)
-		if all = append(all, defects...); err != nil {
+		all = append(all, defects...)
+		if err != nil {
 			return all, err
 		}
 		results := make([]checkedItem, n)
@@ -271,7 +274,8 @@ func compare(ctx context.Context, bucket objectstore.Bucket, window []wanted, de
 func (w wanted) examine(ctx context.Context, bucket objectstore.Bucket, object objectstore.ObjectInfo) (
 	d defect, err error,
 ) {
-	if d.key = w.key; object.Size != w.bytes { // the listing may be stale
+	d.key = w.key
+	if object.Size != w.bytes { // the listing may be stale
 		object, err = bucket.Stat(ctx, w.key.String())
 	}
 	switch {

@@ -120,7 +120,8 @@ func measureCheck(t *testing.T, partitions, segments int) (added time.Duration, 
 		without, fewer := plans(nil)
 		reports := 0
 		with, requests := plans(restore.NewChecker(func(done, total int) {
-			if reports++; done%(total/20) == 1 {
+			reports++
+			if done%(total/20) == 1 {
 				var memory runtime.MemStats
 				runtime.ReadMemStats(&memory)
 				heapBytes = max(heapBytes, memory.HeapInuse+memory.StackInuse)

@@ -309,7 +309,8 @@ func (p *Plan) endWithBackup(tp kafka.TopicIDPartition, end int64) int64 {
 func (p *planner) describePassed(root *checkpoint.Root) string {
 	count, first := 0, ""
 	for _, partition := range p.plan.partitions() {
-		if count += len(partition.defects); first == "" && len(partition.defects) > 0 {
+		count += len(partition.defects)
+		if first == "" && len(partition.defects) > 0 {
 			first = partition.Damaged[0]
 		}
 	}

@@ -66,7 +66,8 @@ func (h *history) checkpointAfter(wait time.Duration) {
 func (h *history) lose(keys ...string) { must(h.t, h.bucket.Delete(h.t.Context(), keys...)) }
 
 func (h *history) try(options restore.Options) (*restore.Plan, error) {
-	if options.Check = restore.NewChecker(nil); options.Bucket == nil {
+	options.Check = restore.NewChecker(nil)
+	if options.Bucket == nil {
 		options.Bucket = h.bucket
 	}
 	return restore.MakePlan(h.t.Context(), options)
@@ -194,7 +195,8 @@ func TestOffsetsOfASegmentBeyondAGapAreNotReused(t *testing.T) {
 		h.checkpointAfter(time.Second)
 		h.upload(h.events, 0, end-10, end, nil)
 		plan := h.expect(restore.Options{}, "1s: [0, 30), unreadable [], passed 0")
-		if plan.SetCeilings(); plan.Topics[0].Partitions[0].Ceiling < end {
+		plan.SetCeilings()
+		if plan.Topics[0].Partitions[0].Ceiling < end {
 			t.Errorf("new records start at %d, below the segment's end", plan.Topics[0].Partitions[0].Ceiling)
 		}
 	})

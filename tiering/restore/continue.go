@@ -104,7 +104,8 @@ func (c *Continued) readCheckpoint(ctx context.Context, bucket objectstore.Bucke
 	// index were never committed.
 	newer := func(id command.CheckpointID) bool { return id.Index > survivor.Index || checkpoint.Term(id.ID) > term }
 	c.Newer = newer(command.CheckpointID{Index: read.Root.Index, ID: read.Root.ID})
-	if c.Outdated = c.Newer; len(read.Damaged) == 0 {
+	c.Outdated = c.Newer
+	if len(read.Damaged) == 0 {
 		return read, nil
 	}
 	ids, err := checkpoint.ListIDs(ctx, bucket, survivor.ClusterID)
@@ -142,7 +143,8 @@ func partitionsByID(read *checkpoint.Checkpoint) map[kafka.TopicID][]checkpoint.
 // review cancels an unfinished disabling of tiered storage for a topic, and records the damage and the unknown leader
 // epochs found in its uploads.
 func (c *Continued) review(topic *Topic, metadata *checkpoint.Topic) {
-	if topic.cancelDisabling(); topic.TieredAgain {
+	topic.cancelDisabling()
+	if topic.TieredAgain {
 		c.Warnings = append(c.Warnings, fmt.Sprintf("Tiered storage was being disabled for topic %s. The recovery "+
 			"enables it again, because the bucket may have the only copy.", topic.Name))
 	}
@@ -151,7 +153,8 @@ func (c *Continued) review(topic *Topic, metadata *checkpoint.Topic) {
 		c.Damaged = append(c.Damaged, topic.Partitions[i].Damaged...)
 		unknownEpoch = unknownEpoch || topic.Partitions[i].LeaderEpoch > metadata.Partitions[i].LeaderEpoch
 	}
-	if c.Outdated = c.Outdated || unknownEpoch; unknownEpoch && c.Linked(topic.ID) {
+	c.Outdated = c.Outdated || unknownEpoch
+	if unknownEpoch && c.Linked(topic.ID) {
 		c.Warnings = append(c.Warnings, fmt.Sprintf("The linked topic %s has uploads of an unknown leader epoch. "+
 			"If the lost nodes had deleted it, it may have abort markers that its source lacks: resume it with "+
 			"--copy-anew.", topic.Name))
@@ -246,7 +249,8 @@ func describeAll(survivor manifest.Source) (topics []checkpoint.Topic, err error
 		partitions := make([]checkpoint.Partition, len(topic.Partitions))
 		for i, p := range topic.Partitions {
 			to := &partitions[i]
-			if to.LeaderEpoch = p.Epoch; p.Tier == nil {
+			to.LeaderEpoch = p.Epoch
+			if p.Tier == nil {
 				continue
 			}
 			to.Tiered, to.Start, to.End, to.Version = true, p.Tier.Start, p.Tier.End, p.Tier.Version

@@ -26,7 +26,8 @@ func (c *Continued) PlanConversions(ctx context.Context, bucket objectstore.Buck
 	if err != nil {
 		return nil, fmt.Errorf("read the newest restore point: %w", err)
 	}
-	if c.Damaged = append(c.Damaged, choice.Damaged...); choice.Point == nil {
+	c.Damaged = append(c.Damaged, choice.Damaged...)
+	if choice.Point == nil {
 		return nil, nil
 	}
 	plan.Backup = &Backup{Point: choice.Point}

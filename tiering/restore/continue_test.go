@@ -28,7 +28,8 @@ func TestACheckpointOfALaterTermIsNewerThanALongerLog(t *testing.T) {
 		"an earlier term, with that checkpoint": {0, ids, false},
 	} {
 		found, err := restore.Continue(t.Context(), c.bucket, withoutDeletions{c}, test.term, test.recorded, nil)
-		if must(t, err); found.Newer != test.newer || found.Outdated != test.newer {
+		must(t, err)
+		if found.Newer != test.newer || found.Outdated != test.newer {
 			t.Errorf("a survivor of %s: newer %v, outdated %v", name, found.Newer, found.Outdated)
 		}
 	}

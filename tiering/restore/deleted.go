@@ -39,7 +39,8 @@ func (p *planner) addDeleted(ctx context.Context, read *checkpoint.Checkpoint) e
 			return one, one.addTopics(ctx, source.Topics)
 		}) {
 		deleted := &read.Deleted[next]
-		if next++; err != nil {
+		next++
+		if err != nil {
 			return fmt.Errorf("deleted topic with id %s: %w", deleted.Topic.ID, err)
 		}
 		one.plan.NextProducerID = p.plan.NextProducerID

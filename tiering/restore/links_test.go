@@ -37,7 +37,8 @@ func TestARecoveryFindsTheProducerIDRangeOfANewerCheckpoint(t *testing.T) {
 	c.checkpoint()
 	c.image = older
 	found, err := restore.Continue(t.Context(), c.bucket, withoutDeletions{c}, 1, nil, nil)
-	if must(t, err); found.NextProducerID != 7<<32 {
+	must(t, err)
+	if found.NextProducerID != 7<<32 {
 		t.Errorf("the next producer id is %d", found.NextProducerID)
 	}
 }

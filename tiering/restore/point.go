@@ -154,7 +154,8 @@ func (f *gapFinder) find(ctx context.Context, point *backup.Point) (gaps []Conve
 		if topic == nil || int(index) >= len(topic.Partitions) || !topic.Partitions[index].endsBefore(e) {
 			continue
 		}
-		if gaps = append(gaps, Conversion{Topic: topic, Entry: e, From: e.From}); !f.relisted[e.Partition] {
+		gaps = append(gaps, Conversion{Topic: topic, Entry: e, From: e.From})
+		if !f.relisted[e.Partition] {
 			f.relisted[e.Partition] = true
 			group.Go(func() error {
 				return f.addPartition(ctx, topic, index, &f.listed[topic.ID].Partitions[index], max(e.From, e.Stable))

@@ -52,7 +52,8 @@ func (s *search) salvage(ctx context.Context) (err error) {
 		s.Bucket = withoutKeys{s.Bucket, r.replaced}
 		r.salvaged, err = checkpoint.Salvage(ctx, s.Bucket, s.Cluster)
 	}
-	if s.newest = r.salvaged; err != nil {
+	s.newest = r.salvaged
+	if err != nil {
 		return err
 	}
 	if s.repeated, err = r.decideErasures(ctx); err != nil {

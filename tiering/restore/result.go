@@ -89,7 +89,8 @@ func (p *planner) repeatResults(ctx context.Context, withBackup bool) (unrecorde
 			if err != nil {
 				return nil, err
 			}
-			if results[from] = (&Result{}); record != nil && record.Result != nil {
+			results[from] = (&Result{})
+			if record != nil && record.Result != nil {
 				results[from] = record.Result
 			}
 		}

@@ -21,7 +21,8 @@ func (c *cluster) loseShards(matches func(*checkpoint.Shard) bool) {
 		_, err := c.bucket.Get(c.t.Context(), name.Key, 0, data)
 		must(c.t, err)
 		object, err := checkpoint.ParseObject(data)
-		if must(c.t, err); matches(object.Shard) {
+		must(c.t, err)
+		if matches(object.Shard) {
 			must(c.t, c.bucket.Delete(c.t.Context(), name.Key))
 		}
 	}

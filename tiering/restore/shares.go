@@ -57,7 +57,8 @@ func (p *planner) cutShares(group checkpoint.Group, topics map[kafka.TopicID]pla
 				Group: group.Name, Topic: topic.Name, Partition: share.Partition, Committed: share.End(), Restored: partition.End,
 			})
 		}
-		if share.State = share.Cut(partition.End); partition.End == 0 {
+		share.State = share.Cut(partition.End)
+		if partition.End == 0 {
 			// The log restarts empty, so its leader epochs may restart too.
 			share.State = sharestate.State{LeaderEpoch: kafka.NoLeaderEpoch}
 		}
@@ -85,7 +86,8 @@ func (p *planner) rewindShares(olderGroups []checkpoint.Group) {
 			topic := topics[share.ID]
 			target, found := older[key{group.Name, share.TopicIDPartition}]
 			if !found || target.Start == sharestate.Undecided {
-				if target = share.Cut(0); !topic.attached {
+				target = share.Cut(0)
+				if !topic.attached {
 					target = share.Cut(topic.Partitions[share.Partition].VisibleStart())
 				}
 			}

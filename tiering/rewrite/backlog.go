@@ -45,7 +45,8 @@ func (b *Backlog) full(ctx context.Context) (bool, error) {
 			if err != nil {
 				return false, err
 			}
-			if objects++; objects == maxGarbage {
+			objects++
+			if objects == maxGarbage {
 				break
 			}
 		}

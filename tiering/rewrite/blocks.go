@@ -191,7 +191,8 @@ func (r *Rewriter) newStream(ctx context.Context, objects iter.Seq2[Stored, erro
 	s.running.Go(func() {
 		defer close(s.results)
 		for b, err := range r.blocks(ctx, objects, how) {
-			if s.results <- (streamed{b, err}); err != nil {
+			s.results <- (streamed{b, err})
+			if err != nil {
 				return
 			}
 			if _, more := <-s.requests; !more {

@@ -73,7 +73,8 @@ func (l *Log) download(ctx context.Context, local *storage.Log, entry command.Se
 		if err := into.Append(pending); err != nil {
 			return err
 		}
-		if pending = pending[:0]; !wanted() {
+		pending = pending[:0]
+		if !wanted() {
 			return storage.ErrSegmentsChanged
 		}
 	}

@@ -135,7 +135,8 @@ func (r *reupload) prepare(ctx context.Context) (base int64, err error) {
 		FirstAppendedAt: s.FirstAppendedAt, LastAppendedAt: s.LastAppendedAt,
 	}
 	r.logStart = tree.Start
-	if base = s.BaseOffset; r.From > tree.Start {
+	base = s.BaseOffset
+	if r.From > tree.Start {
 		base = r.From
 	}
 	// A manifest object carries the leader epoch in which it was sealed, which may exceed the next segment's. Segment
@@ -186,7 +187,8 @@ func (r *reupload) uploadNext(ctx context.Context, p portion) (end int64, err er
 	if err := r.fill(ctx, s, p); err != nil {
 		return 0, err
 	}
-	if r.size += s.size; s.endBase == r.old.EndOffset {
+	r.size += s.size
+	if s.endBase == r.old.EndOffset {
 		if err := r.Allow(r.size); err != nil {
 			return 0, err
 		}
@@ -285,12 +287,14 @@ func (r *reupload) finish(ctx context.Context) (whole bool, err error) {
 // placeholder returns an entry without an object for the offsets [base, end).
 func (r *reupload) placeholder(ctx context.Context, base, end int64) (command.SegmentEntry, error) {
 	l, old, missing := r.log, r.Old.Summary(), r.old
-	if missing.BaseOffset, missing.EndOffset = base, end; old.MaxTimestampOffset >= 0 {
+	missing.BaseOffset, missing.EndOffset = base, end
+	if old.MaxTimestampOffset >= 0 {
 		missing.MaxTimestampOffset = min(max(old.MaxTimestampOffset, base), end-1)
 	}
 	missing.TailBytes, missing.ObjectBytes = command.PlaceholderBytes, command.PlaceholderBytes
 	if r.Keep { // the largest timestamp stays too, so that retention does not delete the kept object early
-		if missing.UploadID = old.UploadID; !old.IsPlaceholder() {
+		missing.UploadID = old.UploadID
+		if !old.IsPlaceholder() {
 			missing.UploadID = command.Complement(old.UploadID)
 		}
 		return missing.WithOrigin(old.Origin()), nil

@@ -42,7 +42,8 @@ func (r *Room) Enter(ctx context.Context, plan func() (weight int64, err error))
 			return leave, nil
 		}
 		leave()
-		if held = weight; err != nil {
+		held = weight
+		if err != nil {
 			return nil, err
 		}
 		if r.bytes.TryAcquire(held) {

@@ -132,7 +132,8 @@ func (c *chooser) inColumns(ctx context.Context, chunk []byte) (stored []byte, e
 		}
 	}()
 	all := c.chunks%tryEvery == 0
-	if c.chunks++; all {
+	c.chunks++
+	if all {
 		c.best = formZstd
 	}
 	limit := len(c.stored) - len(c.stored)/32

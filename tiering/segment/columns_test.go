@@ -65,7 +65,8 @@ func flights(t testing.TB, count, perBatch int, codec record.Codec) (data []byte
 	builder, lines := record.NewBuilder(options), bufio.NewScanner(text)
 	for i := 1; i <= count && lines.Scan(); i++ {
 		builder.Append(int64(1.8e12+i*i%7+2*i), nil, lines.Bytes())
-		if raw += len(lines.Bytes()); i%perBatch == 0 {
+		raw += len(lines.Bytes())
+		if i%perBatch == 0 {
 			data = append(data, builder.Build()...)
 			builder.Reset(int64(100 + i))
 		}
@@ -84,7 +85,8 @@ func TestFlightsTakeASixteenthInColumns(t *testing.T) {
 		data, raw := flights(t, 12_000, c.perBatch, c.codec)
 		codec := segment.NewCodec(c.budget)
 		stored, tail := packWith(t, codec, data, inColumns(t))
-		if expectData(t, codec, stored, tail, data); !tail.HasColumns || len(stored.data) > raw/16 {
+		expectData(t, codec, stored, tail, data)
+		if !tail.HasColumns || len(stored.data) > raw/16 {
 			t.Errorf("%s, %d a batch: %d bytes are stored in %d", c.codec, c.perBatch, raw, len(stored.data))
 		}
 	}
@@ -114,7 +116,8 @@ func TestAFaultInColumnsFallsBackToZstd(t *testing.T) {
 		options.OnFault = func(error) { faults++ }
 		codec.InterceptColumns(change)
 		stored, tail := packWith(t, codec, data, options)
-		if expectData(t, codec, stored, tail, data); faults != 1 || tail.HasColumns || !tail.IsPacked() {
+		expectData(t, codec, stored, tail, data)
+		if faults != 1 || tail.HasColumns || !tail.IsPacked() {
 			t.Errorf("%s: %d faults, and the entry %+v", name, faults, tail.Entry())
 		}
 	}
@@ -125,7 +128,8 @@ func TestAnObjectMixesColumnsAndZstd(t *testing.T) {
 	codec, options, chunks := segment.NewCodec(nil), inColumns(t), 0
 	options.Columns = func() bool { chunks++; return chunks == 1 }
 	stored, tail := packWith(t, codec, data, options)
-	if expectData(t, codec, stored, tail, data); 2*tail.StoredSizeAt(0) > tail.StoredSizeAt(mib) {
+	expectData(t, codec, stored, tail, data)
+	if 2*tail.StoredSizeAt(0) > tail.StoredSizeAt(mib) {
 		t.Errorf("the chunks end at %v", tail.StoredEnds)
 	}
 }

@@ -65,7 +65,8 @@ func (c *Codec) Pack(ctx context.Context, object *Object, scratch Scratch, optio
 		if err != nil {
 			return nil, fmt.Errorf("pack chunk %d: %w", index, err)
 		}
-		if misses++; packed {
+		misses++
+		if packed {
 			misses = 0
 		}
 	}

@@ -119,7 +119,8 @@ func (c *Codec) verify(ctx context.Context, object io.ReaderAt, objectBytes int6
 		return nil, err
 	}
 	found := *tail
-	if found.WantsTimeBounds = tail.TimeBounds.Min.Known; decode {
+	found.WantsTimeBounds = tail.TimeBounds.Min.Known
+	if decode {
 		found.TimeBounds = TimeBounds{}
 	}
 	err = examine(ctx, c.Data(ctx, object, tail), tail.ChunkBytes, &found)

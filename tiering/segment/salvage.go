@@ -50,7 +50,8 @@ func (s *salvager) run() error {
 		if err != nil {
 			return err
 		}
-		if aligned = found; !found {
+		aligned = found
+		if !found {
 			position, s.skipped = position+1, true
 			continue
 		}

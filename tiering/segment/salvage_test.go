@@ -73,7 +73,8 @@ func TestGoldenObjectWithLostOffsets(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if golden.Check(t, file, annotate(bytesOf(t, object))); len(object.Tail.Lost) != 1 {
+	golden.Check(t, file, annotate(bytesOf(t, object)))
+	if len(object.Tail.Lost) != 1 {
 		t.Errorf("the lost ranges are %v", object.Tail.Lost)
 	}
 }
@@ -87,7 +88,8 @@ func TestGoldenObjectWithACompactedEnd(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if golden.Check(t, file, annotate(bytesOf(t, object))); object.Tail.CompactedEnd != 250 {
+	golden.Check(t, file, annotate(bytesOf(t, object)))
+	if object.Tail.CompactedEnd != 250 {
 		t.Errorf("the compacted end is %d", object.Tail.CompactedEnd)
 	}
 }

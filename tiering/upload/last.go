@@ -209,7 +209,8 @@ func (t *Task) endTransactions(ctx context.Context, last Last) (err error) {
 		end := record.EndMarker{Type: record.Commit, CoordinatorEpoch: max(producer.CoordinatorEpoch, 0)}
 		epoch, committed := commits[producer.ProducerID]
 		if !committed {
-			if end.Type, epoch = record.Abort, producer.Epoch; last.decided == nil {
+			end.Type, epoch = record.Abort, producer.Epoch
+			if last.decided == nil {
 				epoch = min(epoch, math.MaxInt16-1) + 1
 			}
 		}

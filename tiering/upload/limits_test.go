@@ -61,7 +61,8 @@ func TestAWiderQueueLetsMoreIn(t *testing.T) {
 		synctest.Wait()
 		for width, want := range []int{0, 1, 2, 2} {
 			q.setLimits(min(width, 2), 0)
-			if synctest.Wait(); len(in) != want {
+			synctest.Wait()
+			if len(in) != want {
 				t.Errorf("%d are in with a width of %d", len(in), width)
 			}
 		}
@@ -83,11 +84,13 @@ func TestSmallUploadsDoNotOvertakeALargeOneThatWaitsForRoom(t *testing.T) {
 		enter(large, 3, 8)
 		enter(t.Context(), 4, 1)
 		q.leave(4)
-		if synctest.Wait(); len(in) != 2 {
+		synctest.Wait()
+		if len(in) != 2 {
 			t.Errorf("%d have entered, want 2", len(in))
 		}
 		giveUp()
-		if synctest.Wait(); q.inside != 2 || q.weight != 5 {
+		synctest.Wait()
+		if q.inside != 2 || q.weight != 5 {
 			t.Errorf("%d are inside with a weight of %d, want 2 and 5", q.inside, q.weight)
 		}
 	})

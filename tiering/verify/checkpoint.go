@@ -61,7 +61,8 @@ func (v *Verifier) reportWhole(ctx context.Context, damage map[string]error, det
 		if errors.Is(damage[key], objectstore.ErrNotFound) || errors.Is(damage[key], objectstore.ErrArchived) {
 			finding.Kind = Missing
 		}
-		if v.progress.Found[finding.Kind]++; len(v.progress.Findings) < maxFindings {
+		v.progress.Found[finding.Kind]++
+		if len(v.progress.Findings) < maxFindings {
 			v.progress.Findings = append(v.progress.Findings, finding)
 		}
 		v.options.Logger.Error("bucket verification found a problem", "finding", string(finding.Kind), "key", key,

@@ -189,7 +189,8 @@ func New(options Options) *Verifier {
 func (v *Verifier) Schedule() {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	if v.progress.Scheduled = true; !v.progress.Running || v.progress.Scrub {
+	v.progress.Scheduled = true
+	if !v.progress.Running || v.progress.Scrub {
 		v.beginScheduled()
 	}
 	v.save()

@@ -55,7 +55,8 @@ func (l *Log) remember(e event, api, reason string) {
 		}
 		l.recentDenials[e] = known
 	}
-	if known.At, known.Times = time.Now(), known.Times+1; reason != "" {
+	known.At, known.Times = time.Now(), known.Times+1
+	if reason != "" {
 		known.API, known.Reason = api, reason
 	}
 }

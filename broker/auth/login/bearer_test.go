@@ -41,7 +41,8 @@ func newIssuer(t testing.TB, keys ...jose.JSONWebKey) *issuer {
 	listener, err := memory.Host("localhost").Listen(t.Context(), "localhost:443")
 	must(t, err)
 	server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		if i.fetches.Add(1); i.published.Load() == "" {
+		i.fetches.Add(1)
+		if i.published.Load() == "" {
 			w.WriteHeader(http.StatusServiceUnavailable)
 		}
 		fmt.Fprint(w, i.published.Load())

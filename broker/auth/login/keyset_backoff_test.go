@@ -38,7 +38,8 @@ func TestOnlyTheFirstWaitForKeysMayExceedTheMaximumBackoff(t *testing.T) {
 			k.client.Transport = issuer
 			ctx, cancel := context.WithTimeout(t.Context(), 12*time.Second)
 			defer cancel()
-			if k.run(ctx); !slices.Equal(issuer.requests, want) {
+			k.run(ctx)
+			if !slices.Equal(issuer.requests, want) {
 				t.Errorf("with a backoff of %v, fetched at %v, want %v", first, issuer.requests, want)
 			}
 		})

@@ -29,7 +29,8 @@ func TestAFailedFetchLogsNoCredentials(t *testing.T) {
 			must(t, err)
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()
-			if k.run(ctx); strings.Contains(log.String(), "hush") || !strings.Contains(log.String(), "localhost/keys") {
+			k.run(ctx)
+			if strings.Contains(log.String(), "hush") || !strings.Contains(log.String(), "localhost/keys") {
 				t.Errorf("for %s the log has: %s", text, &log)
 			}
 		})

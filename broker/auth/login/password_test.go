@@ -164,10 +164,12 @@ func TestNodesLogInWithoutMetadataAndDeletedUsersAreCut(t *testing.T) {
 			return err == io.EOF
 		}
 		d.has()
-		if d.has(first...); isCut(ofOther) {
+		d.has(first...)
+		if isCut(ofOther) {
 			t.Error("a first user is cut when the metadata comes")
 		}
-		if d.has(); !isCut(ofOther) || isCut(ofNode) {
+		d.has()
+		if !isCut(ofOther) || isCut(ofNode) {
 			t.Error("the deleted user goes on, or the node does not")
 		}
 		if _, _, err := d.connect(other); err == nil {

@@ -198,7 +198,8 @@ func (s *Session) step(message []byte) (response []byte, reply wire.Reply) {
 		}
 	}
 	if rejected != nil {
-		if reply = s.delayed(s.fail(rejected)); response != nil {
+		reply = s.delayed(s.fail(rejected))
+		if response != nil {
 			reply.Close = nil // the client must first acknowledge the error challenge
 		}
 	}

@@ -17,13 +17,16 @@ func TestATicketEndsWithItsPassword(t *testing.T) {
 		if _, err := d.PasswordTicket(t.Context(), "", "bob", "second"); err != ErrRejected {
 			t.Errorf("a wrong password: %v", err)
 		}
-		if d.has(append(first, credentialsOf(t, "carol", "hers")...)...); !bob.Holds() {
+		d.has(append(first, credentialsOf(t, "carol", "hers")...)...)
+		if !bob.Holds() {
 			t.Error("it ends when another user comes")
 		}
-		if d.has(credentialsOf(t, "bob", "second")...); bob.Holds() {
+		d.has(credentialsOf(t, "bob", "second")...)
+		if bob.Holds() {
 			t.Error("it outlasts its password")
 		}
-		if d.has(); bob.Holds() || !alice.Holds() {
+		d.has()
+		if bob.Holds() || !alice.Holds() {
 			t.Errorf("without SCRAM users bob's holds: %t, that of a PLAIN user: %t", bob.Holds(), alice.Holds())
 		}
 	})
@@ -37,7 +40,8 @@ func TestATicketEndsWithItsToken(t *testing.T) {
 		if !ticket.Holds() || time.Until(ticket.Expires).Round(time.Minute) != time.Hour {
 			t.Errorf("%+v", ticket)
 		}
-		if time.Sleep(time.Hour); ticket.Holds() {
+		time.Sleep(time.Hour)
+		if ticket.Holds() {
 			t.Error("it outlasts its token")
 		}
 	})

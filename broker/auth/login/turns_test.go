@@ -44,7 +44,8 @@ func TestWrongPasswordsDoNotDelayOtherLogins(t *testing.T) {
 			}
 			cancel()
 			all.Wait()
-			if release(); len(d.checked.hashing.byKey) > 0 {
+			release()
+			if len(d.checked.hashing.byKey) > 0 {
 				t.Errorf("%d turns are left", len(d.checked.hashing.byKey))
 			}
 		})

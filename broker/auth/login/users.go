@@ -87,7 +87,8 @@ func model(img *image.Image, mechanism access.Mechanism) access.Credential {
 	const few = 8
 	if seen := 0; img != nil {
 		for credential := range img.Credentials() {
-			if seen++; credential.Mechanism == mechanism || seen == few {
+			seen++
+			if credential.Mechanism == mechanism || seen == few {
 				return credential
 			}
 		}
@@ -125,7 +126,8 @@ func (u *users) enter(id access.CredentialID, session *Session) bool {
 func (u *users) leave(id access.CredentialID, session *Session) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	if delete(u.sessions[id], session); len(u.sessions[id]) == 0 {
+	delete(u.sessions[id], session)
+	if len(u.sessions[id]) == 0 {
 		delete(u.sessions, id)
 	}
 }

@@ -28,7 +28,8 @@ func ParseUserList(text string) (all []access.Credential, err error) {
 		if !textfile.Valid([]byte(line)) {
 			return nil, fmt.Errorf("line %d is %w", i+1, textfile.ErrNotUTF8)
 		}
-		if users++; users > maxListedUsers {
+		users++
+		if users > maxListedUsers {
 			return nil, fmt.Errorf("it has more than %d users: add the others with `firn user add`", maxListedUsers)
 		}
 		credentials, err := parseUserLine(line)

@@ -33,7 +33,8 @@ func Simple(group Group) map[string]Assignment {
 				continue
 			}
 			if best, exists := leastShared(m, group.Topics, sharers); exists && (!moving || sharers[at] > sharers[best]+1) {
-				if placed[m.ID] = best; moving {
+				placed[m.ID] = best
+				if moving {
 					sharers[at]--
 				}
 				sharers[best]++

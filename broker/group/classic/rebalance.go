@@ -128,7 +128,8 @@ func (g *Group) choose() string {
 	for _, m := range g.members {
 		for _, p := range m.protocols {
 			if g.support[p.name] == len(g.members) {
-				if cast[p.name]++; cast[p.name] == 1 {
+				cast[p.name]++
+				if cast[p.name] == 1 {
 					order = append(order, p.name)
 				}
 				break

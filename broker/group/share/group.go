@@ -73,7 +73,8 @@ func (g *Group) Tombstones() []coordinator.Record {
 // Replay applies a stored record.
 func (g *Group) Replay(key records.Key, value []byte) (err error) {
 	m := g.members[key.Member]
-	switch m.id = key.Member; key.Kind {
+	m.id = key.Member
+	switch key.Kind {
 	case records.ShareMetadata:
 		err = g.metadata.Parse(value)
 	case records.ShareState:

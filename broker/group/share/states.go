@@ -118,7 +118,8 @@ func (g *Group) Reset(partitions []sharestate.Partition, stateEpoch int32) Updat
 			g.initialize(updates, topic, stateEpoch)
 		}
 		// stateEpoch derives from the journal's end offset, so it can repeat after the journal has lost records.
-		if p.Epoch = stateEpoch; g.states[p.TopicIDPartition].Epoch == stateEpoch {
+		p.Epoch = stateEpoch
+		if g.states[p.TopicIDPartition].Epoch == stateEpoch {
 			p.Epoch ^= 1
 		}
 		updates[p.TopicIDPartition] = &p.State

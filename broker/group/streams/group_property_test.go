@@ -39,7 +39,8 @@ func TestNoTaskRunsTwice(t *testing.T) {
 			case 8, 9:
 				w.send(th)
 			case 10:
-				if th.reset(); th.instance != nil {
+				th.reset()
+				if th.instance != nil {
 					exchange(th, inEpoch(-2))
 				} else {
 					exchange(th, inEpoch(-1))

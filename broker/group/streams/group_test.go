@@ -89,7 +89,8 @@ func TestAStaticMemberRestartsWithoutARebalance(t *testing.T) {
 	w.beat(old, inEpoch(-2))
 	w.expect(b, "[1] []")
 	w.rejects(&thread{id: "b", instance: new("i")}, kafka.InvalidRequest)
-	if w.expect(next, "[0] []"); next.epoch != epoch {
+	w.expect(next, "[0] []")
+	if next.epoch != epoch {
 		t.Errorf("the epoch went from %d to %d", epoch, next.epoch)
 	}
 	w.rejects(old, kafka.FencedInstanceID, inEpoch(epoch))

@@ -74,7 +74,8 @@ func (w *world) apply(step machine.Step) error {
 		return kafka.CoordinatorNotAvailable
 	}
 	for _, r := range step.Records {
-		if w.stored[string(r.Key)] = r.Value; r.Value == nil {
+		w.stored[string(r.Key)] = r.Value
+		if r.Value == nil {
 			delete(w.stored, string(r.Key))
 		}
 	}
@@ -115,7 +116,8 @@ func (th *thread) request() *request {
 func (th *thread) reset() { th.epoch, th.active, th.standby = 0, nil, nil }
 
 func (th *thread) receive(r *Response) {
-	if th.epoch, th.routes = r.MemberEpoch, r.EndpointInformationEpoch; r.ActiveTasks != nil {
+	th.epoch, th.routes = r.MemberEpoch, r.EndpointInformationEpoch
+	if r.ActiveTasks != nil {
 		th.active, th.standby = r.ActiveTasks, r.StandbyTasks
 	}
 	if th.epoch < 0 {

@@ -48,7 +48,8 @@ func (g *Group) respond(h Heartbeat, l *layout, before, after *member) *Response
 		response.WarmupTasks = after.assigned.ids(warmup)
 	}
 	r := g.currentRoutes(l)
-	if response.EndpointInformationEpoch = r.epoch; r.epoch != h.request.EndpointInformationEpoch {
+	response.EndpointInformationEpoch = r.epoch
+	if r.epoch != h.request.EndpointInformationEpoch {
 		response.PartitionsByUserEndpoint = r.endpoints
 	}
 	response.Status = append(response.Status, g.statuses(l)...)

@@ -95,7 +95,8 @@ func parseTasks(all records.Tasks) tasks {
 		for _, one := range list {
 			for i, partition := range one.Partitions {
 				r := replica{taskOf(one.Subtopology, partition), role(as)}
-				if t[r] = 0; i < len(one.Epochs) {
+				t[r] = 0
+				if i < len(one.Epochs) {
 					t[r] = one.Epochs[i]
 				}
 			}

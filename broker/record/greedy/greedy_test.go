@@ -50,7 +50,8 @@ func checkStyles(t *testing.T, c *greedy.Compressor, data []byte) {
 		got = nil
 		for _, block := range blocks {
 			plain, err := snappy.Decode(nil, block)
-			if got = append(got, plain...); err != nil {
+			got = append(got, plain...)
+			if err != nil {
 				t.Fatalf("style %d: %v", style, err)
 			}
 		}

@@ -51,7 +51,8 @@ func (c *Compressor) appendLZ4Block(dst, src []byte) []byte {
 		here := word(src, at)
 		slot := &table[lz4Hash(here)]
 		match := int(*slot)
-		if *slot = uint16(at); word(src, match) != here {
+		*slot = uint16(at)
+		if word(src, match) != here {
 			at, misses = next, misses+1
 			continue
 		}
@@ -61,7 +62,8 @@ func (c *Compressor) appendLZ4Block(dst, src []byte) []byte {
 		}
 		length := end - at - minMatch
 		dst = appendLZ4Literals(dst, src[done:at], length)
-		if dst = append(dst, byte(at-match), byte((at-match)>>8)); length >= lz4Extended {
+		dst = append(dst, byte(at-match), byte((at-match)>>8))
+		if length >= lz4Extended {
 			dst = appendLZ4Length(dst, length)
 		}
 		table[lz4Hash(word(src, end-2))] = uint16(end - 2)

@@ -54,15 +54,18 @@ func (c *Compressor) appendSnappyFragment(dst, src []byte, style Style) []byte {
 		here := word(src, at)
 		slot := slotOf(here)
 		match := int(*slot)
-		if *slot = uint16(at); word(src, match) != here {
-			if at, skip = at+step, skip+1; style != SnappyC {
+		*slot = uint16(at)
+		if word(src, match) != here {
+			at, skip = at+step, skip+1
+			if style != SnappyC {
 				skip += step - 1
 			}
 			continue
 		}
 		end := matchEnd(src, at+minMatch, at-match)
 		dst = appendSnappyCopy(appendSnappyLiteral(dst, src[done:at]), at-match, end-at)
-		if at, done, skip = end, end, 31; end < limit { // the position right after a match does not count as a miss
+		at, done, skip = end, end, 31
+		if end < limit { // the position right after a match does not count as a miss
 			*slotOf(word(src, end-1)) = uint16(end - 1)
 		}
 	}

@@ -167,7 +167,8 @@ func (s *Selector) matchPart(record *kgo.Record, part string, data []byte, heade
 		if match(text) {
 			return true, nil
 		}
-		if s.compact.Reset(); json.Compact(&s.compact, text) != nil {
+		s.compact.Reset()
+		if json.Compact(&s.compact, text) != nil {
 			return false, nil
 		}
 		text = s.compact.Bytes()

@@ -129,14 +129,16 @@ func (w *Window) releaseIf(match func(*span) bool, rules *settings.Delivery) (re
 }
 
 func (w *Window) release(s *span, rules *settings.Delivery) {
-	if s.cell = (cell{count: s.count}); s.count >= rules.CountLimit {
+	s.cell = (cell{count: s.count})
+	if s.count >= rules.CountLimit {
 		w.giveUp(s, false, rules)
 	}
 }
 
 func (w *Window) giveUp(s *span, rejected bool, rules *settings.Delivery) {
 	w.counts.Dead += s.end - s.start
-	if s.cell = (cell{phase: dying, count: s.count, rejected: rejected}); rules.DeadLetterTopic == "" {
+	s.cell = (cell{phase: dying, count: s.count, rejected: rejected})
+	if rules.DeadLetterTopic == "" {
 		s.cell = cell{phase: done}
 	}
 }

@@ -151,7 +151,8 @@ func (p *plan) take(batch Batch) bool {
 		}
 		p.at = min(run.End, batch.End, run.Start+allowed)
 		taken := Range{run.Start, p.at, run.Count + 1}
-		if p.Records += p.at - run.Start; run.Start >= p.window.end {
+		p.Records += p.at - run.Start
+		if run.Start >= p.window.end {
 			p.room -= p.at - run.Start
 		}
 		p.edits = extend(p.edits, taken)

@@ -69,7 +69,8 @@ func New(start int64, stored []sharestate.Range) *Window {
 		case sharestate.Done:
 			state = cell{phase: done}
 		}
-		if w.grow(r.Start); r.End > w.end {
+		w.grow(r.Start)
+		if r.End > w.end {
 			w.spans, w.end = append(w.spans, span{w.end, r.End, state}), r.End
 		}
 	}

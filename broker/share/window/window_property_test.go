@@ -154,7 +154,8 @@ func (m *model) failOver(t *rapid.T) {
 	}
 	m.window, m.writes, m.end = New(stored.Start, stored.Ranges), nil, stored.End()
 	for i, c := range m.cells {
-		if m.cells[i].rejected = false; c.phase == acquired {
+		m.cells[i].rejected = false
+		if c.phase == acquired {
 			m.cells[i] = cell{count: c.count - 1}
 		}
 	}

@@ -19,7 +19,8 @@ func Next(active, waiting []balance.Move, atOnce int) (now, rest []balance.Move)
 	const ofTopic, ofPartition, ofReplica = 128, 8, 20
 	bytes, copies, topics := 0, 0, map[string]bool{}
 	fits := func(move balance.Move) bool {
-		if bytes += ofPartition; !topics[move.Partition.Topic] {
+		bytes += ofPartition
+		if !topics[move.Partition.Topic] {
 			topics[move.Partition.Topic] = true
 			bytes += ofTopic + len(move.Partition.Topic)
 		}

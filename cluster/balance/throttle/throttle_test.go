@@ -36,7 +36,8 @@ func (s Settings) apply(edits []Edit) {
 			set = s.Topics[edit.Topic]
 		}
 		for name, value := range edit.Values {
-			if delete(set, name); value != nil {
+			delete(set, name)
+			if value != nil {
 				set[name] = *value
 			}
 		}
@@ -115,7 +116,8 @@ func TestOnlySoManyMovesBeginAsAreAllowedAndFitIntoANote(t *testing.T) {
 		var now []balance.Move
 		now, waiting = Next(nil, waiting, 1000)
 		for _, edit := range Edits(s, Spec{Owner: "a", Rate: 1, Moves: now}) {
-			if s.apply([]Edit{edit}); len(s.Cluster[settings.ReassignNote]) > math.MaxInt16 {
+			s.apply([]Edit{edit})
+			if len(s.Cluster[settings.ReassignNote]) > math.MaxInt16 {
 				t.Fatalf("the note has %d bytes", len(s.Cluster[settings.ReassignNote]))
 			}
 		}

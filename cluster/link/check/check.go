@@ -72,7 +72,8 @@ func (c *Checker) Run(ctx context.Context, l *image.Link) Report {
 // checkOptions reports whether the link is valid enough to contact its source.
 func (r *run) checkOptions() bool {
 	var err error
-	if r.selection, err = link.Select(r.link); r.link.SourceCluster == "" {
+	r.selection, err = link.Select(r.link)
+	if r.link.SourceCluster == "" {
 		err = r.Links.Validate(r.link)
 	}
 	if err != nil {
@@ -103,7 +104,8 @@ func (r *run) checkSource(ctx context.Context) bool {
 }
 
 func (r *run) judgeVersions(versions *kversion.Versions, metadata *source.Metadata) {
-	if r.report.SourceVersion = "unknown"; strings.HasPrefix(versions.VersionGuess(), "v") {
+	r.report.SourceVersion = "unknown"
+	if strings.HasPrefix(versions.VersionGuess(), "v") {
 		r.report.SourceVersion = versions.VersionGuess()[1:]
 	}
 	const stableOffsetsFrom = 7

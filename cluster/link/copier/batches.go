@@ -35,7 +35,8 @@ func prepare(records []byte, offset int64, latest kafka.LeaderEpoch) run {
 		}
 		r.compacted = r.compacted || batch.BaseOffset() > r.end || batch.Count() <= batch.LastOffsetDelta()
 		r.end, r.epoch = batch.NextOffset(), max(r.epoch, batch.LeaderEpoch())
-		if r.size += len(batch); !r.compacted {
+		r.size += len(batch)
+		if !r.compacted {
 			r.intact = r.size
 		}
 	}

@@ -76,7 +76,8 @@ func (c *Copier) Run(ctx context.Context) error {
 				taskCtx, t.stop = context.WithCancel(ctx)
 				running.Go(func() { t.run(taskCtx) })
 			}
-			if retry.Wake(t.wake); t.isEmpty() {
+			retry.Wake(t.wake)
+			if t.isEmpty() {
 				t.stop()
 				delete(c.tasks, name)
 			}
@@ -105,7 +106,8 @@ func (c *Copier) update(changed *replica.Partition) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.partitions[changed] = next; next == nil {
+	c.partitions[changed] = next
+	if next == nil {
 		delete(c.partitions, changed)
 	}
 }

@@ -32,7 +32,8 @@ func (s *tieredSource) fetch(z *sizer) (size, served int) {
 	for _, asked := range s.session {
 		one := kmsg.FetchResponseTopicPartition{Partition: asked.Partition, HighWatermark: 1 << 40}
 		read := min(room, asked.PartitionMaxBytes)
-		if room -= read; read > 0 && read <= s.readable {
+		room -= read
+		if read > 0 && read <= s.readable {
 			asked.FetchOffset++
 			one.RecordBatches, size, s.changed = []byte{0}, size+int(read), append(s.changed, asked)
 		}

@@ -24,7 +24,8 @@ func (p *partition) noteCommitted() {
 // explainStall sets r.Waiting or r.Delayed to the likely cause if the copy has made no progress for stallAfter although
 // nothing has failed. The caller must hold mu.
 func (p *partition) explainStall(r *link.Report) {
-	if p.noteCommitted(); !p.uncommittedSince.IsZero() && time.Since(p.uncommittedSince) >= stallAfter {
+	p.noteCommitted()
+	if !p.uncommittedSince.IsZero() && time.Since(p.uncommittedSince) >= stallAfter {
 		r.Behind = max(r.Behind, time.Since(p.uncommittedSince))
 		r.Waiting = fmt.Sprintf("the records from offset %d on are not committed in this cluster: check its disks and "+
 			"in-sync replicas", r.HighWatermark)

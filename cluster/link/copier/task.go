@@ -94,7 +94,8 @@ func (t *task) run(ctx context.Context) {
 		now, next := time.Now(), idleRound
 		for _, p := range t.all() {
 			isDue, wait := p.beginComparison(now)
-			if next = min(next, wait); isDue {
+			next = min(next, wait)
+			if isDue {
 				due = append(due, p)
 			}
 		}

@@ -91,7 +91,8 @@ func joinedKey(id string) waitKey { return waitKey{group: id, members: true} }
 func (w *waits) put(key waitKey, one wait) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if delete(w.byKey, key); (len(one.behind) > 0 || one.joined) && len(w.byKey) < maxWaits {
+	delete(w.byKey, key)
+	if (len(one.behind) > 0 || one.joined) && len(w.byKey) < maxWaits {
 		one.askedAt = time.Now()
 		w.byKey[key] = one
 	}
@@ -184,7 +185,8 @@ func (f *Follower) awaitCopy(ctx context.Context, img *image.Image, l *image.Lin
 		first = now
 		first.renewed = true
 	}
-	if waits.put(key, first); len(first.behind) > 0 {
+	waits.put(key, first)
+	if len(first.behind) > 0 {
 		return nil, errBehind
 	}
 	if first.joined = lookup.Joins; first.joined {

@@ -66,7 +66,8 @@ func (f *Follower) sync(ctx context.Context, asked request) error {
 func (f *Follower) Status(ctx context.Context, name string) (groups []link.Group, err error) {
 	responses, err := f.callCoordinators(ctx, request{Link: name})
 	for _, one := range responses {
-		if groups = append(groups, one.Groups...); err == nil && one.Problem != "" {
+		groups = append(groups, one.Groups...)
+		if err == nil && one.Problem != "" {
 			err = errors.New(one.Problem)
 		}
 	}
@@ -133,7 +134,8 @@ func (f *Follower) serve(ctx context.Context, asked request) (result response, e
 	case !asked.Sync:
 		result, err = f.describe(l)
 	case asked.Now:
-		if err = f.storePassed(ctx, l, nil, nil); len(asked.Topics) > 0 {
+		err = f.storePassed(ctx, l, nil, nil)
+		if len(asked.Topics) > 0 {
 			err = cmp.Or(f.copyAll(ctx, l, nil).err, err)
 		}
 	case len(asked.Topics) == 0:
@@ -173,7 +175,8 @@ func (f *Follower) describe(l *image.Link) (result response, err error) {
 	held := state.backlog.Load()
 	addWaits(groups, copied, held, state.waits.current())
 	result.Problem = held.problem
-	if result.Groups = slices.Collect(maps.Values(groups)); seen.err != nil {
+	result.Groups = slices.Collect(maps.Values(groups))
+	if seen.err != nil {
 		result.Problem = seen.err.Error()
 	}
 	return result, err

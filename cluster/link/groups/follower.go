@@ -128,7 +128,8 @@ func (f *Follower) Run(ctx context.Context) error {
 			current := map[*linkState]bool{}
 			for _, l := range f.options.Metadata.Image().Links() {
 				state := f.stateOf(l)
-				if current[state] = true; !polled[state] {
+				current[state] = true
+				if !polled[state] {
 					running.Go(func() { f.poll(ctx, identityOf(l), state) })
 				}
 			}
@@ -209,7 +210,8 @@ func (f *Follower) Partition(tp kafka.TopicPartition) (linked group.LinkedPartit
 	if linked.Linked {
 		linked.LinkedAt = topic.Link.LinkedAt
 	}
-	if linked.PromotedAt = topic.Link.PromotedAt; int(tp.Partition) < len(topic.Link.Cuts) {
+	linked.PromotedAt = topic.Link.PromotedAt
+	if int(tp.Partition) < len(topic.Link.Cuts) {
 		linked.CutOffset, linked.CutEpoch = topic.Link.Cuts[tp.Partition].Offset, topic.Link.Cuts[tp.Partition].Epoch
 	} else {
 		linked.PromotedAt = 0 // the partition was added after the promotion

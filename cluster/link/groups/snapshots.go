@@ -184,7 +184,8 @@ func (f *Follower) storePassed(ctx context.Context, l *image.Link, added *snapsh
 	}
 	newest, passed := map[string]polled{}, map[string]polled{}
 	for i, s := range state.snapshots {
-		if maps.Copy(newest, s.groups); len(f.behind(img, s, found, always)) == 0 {
+		maps.Copy(newest, s.groups)
+		if len(f.behind(img, s, found, always)) == 0 {
 			maps.Copy(passed, s.groups)
 			count = i + 1
 		}

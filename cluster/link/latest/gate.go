@@ -113,7 +113,8 @@ func (g *Gate) copying(partitions map[kafka.TopicPartition]bool) reports {
 func (g *Gate) readEnds(ctx context.Context, found reports, compacted map[kafka.TopicPartition]bool) link.Ends {
 	img, ends, byLink := g.options.Image(), link.Ends{}, map[string][]kafka.TopicPartition{}
 	for tp, r := range found {
-		if ends[tp] = r.SourceEnd; compacted[tp] {
+		ends[tp] = r.SourceEnd
+		if compacted[tp] {
 			ends[tp] = link.UnknownEnd
 		}
 		down := r.Waiting != "" && !r.Verified && r.SinceContact > downAfter
@@ -159,7 +160,8 @@ func (g *Gate) remember(client string, ends link.Ends, waiting bool) {
 		g.sweptAt = time.Now()
 	}
 	for tp, end := range ends {
-		if delete(g.waits, waitKey{client, tp}); waiting && len(g.waits) < maxWaits {
+		delete(g.waits, waitKey{client, tp})
+		if waiting && len(g.waits) < maxWaits {
 			g.waits[waitKey{client, tp}] = wait{end, time.Now()}
 		}
 	}

@@ -44,7 +44,8 @@ func planACLs(img *image.Image, policy acl.Policy, theirs []access.ACL, linkUser
 			add = append(add, rule)
 			continue
 		}
-		if held = append(held, fmt.Sprintf("%s (%s)", rule, reason)); !allows {
+		held = append(held, fmt.Sprintf("%s (%s)", rule, reason))
+		if !allows {
 			denials = append(denials, rule)
 		}
 	}

@@ -86,7 +86,8 @@ func readAt[K comparable, V any](ctx context.Context, c *Client, broker kafka.Br
 		for _, key := range chunk {
 			result, ok := found[key]
 			if !ok {
-				if result.Err = err; err == nil {
+				result.Err = err
+				if err == nil {
 					result.Err = errOmitted
 				}
 			}

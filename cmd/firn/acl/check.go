@@ -138,7 +138,8 @@ func judge(policy *authorizer.Policy, acls []access.ACL, who audit.Who, rights [
 			if decided.Rule != nil {
 				d.Rule = new(ruleOf(*decided.Rule))
 			}
-			if found.Decisions = append(found.Decisions, d); found.Allowed && !d.Allowed {
+			found.Decisions = append(found.Decisions, d)
+			if found.Allowed && !d.Allowed {
 				found.Allowed = false
 				rejection = cli.Denied(fmt.Errorf("%s may not %s %s", who.Principal, operation, right.resource))
 			}

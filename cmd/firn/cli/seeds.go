@@ -22,7 +22,8 @@ func (s *Session) AskSeeds(request kmsg.Request) (kmsg.Response, error) {
 	for _, seed := range s.SeedBrokers() {
 		ctx, cancel := context.WithTimeout(s.Ctx, BrokerTimeout)
 		response, err := seed.Request(ctx, request)
-		if cancel(); err == nil {
+		cancel()
+		if err == nil {
 			return response, nil
 		}
 	}
@@ -75,7 +76,8 @@ func (s *Session) firstToRespond(ctx context.Context, cfg *clientconfig.Config) 
 			if r.err == nil {
 				return r.index, nil
 			}
-			if failed++; err == nil || explainSecurityError(cfg, "", err) == nil {
+			failed++
+			if err == nil || explainSecurityError(cfg, "", err) == nil {
 				err = r.err
 			}
 		}

@@ -65,7 +65,8 @@ func TestColoursAreForTerminalsWhoseOwnersWantThem(t *testing.T) {
 		}
 	}
 	var file bytes.Buffer
-	if PrintError(t.Context(), &file, errors.New("no")); file.String() != "firn: no\n" {
+	PrintError(t.Context(), &file, errors.New("no"))
+	if file.String() != "firn: no\n" {
 		t.Errorf("an error in a file is %q", file.String())
 	}
 }

@@ -85,7 +85,8 @@ func describeLevel(client *cli.Session) (*featureLevel, error) {
 		found.Level = max(found.Level, level) // take the highest, because a broker's metadata may lag
 		found.Brokers = append(found.Brokers, brokerLevel{Broker: id, Supported: supported})
 	}
-	if found.Previous = found.Level; found.Level < 0 {
+	found.Previous = found.Level
+	if found.Level < 0 {
 		return nil, failure
 	}
 	return found, nil

@@ -85,7 +85,8 @@ func (s *bucketSource) close(ctx context.Context, notes io.Writer) {
 	if s.brokers != nil {
 		s.brokers.Close()
 	}
-	if s.pin.Release(ctx); s.bucket != nil {
+	s.pin.Release(ctx)
+	if s.bucket != nil {
 		if err := s.bucket.Close(); err != nil {
 			fmt.Fprintf(notes, "firn: close the object store: %s\n", cli.ErrorLine(ctx, err))
 		}

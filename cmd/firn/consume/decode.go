@@ -131,7 +131,8 @@ func (d *decoder) connect() error {
 		return nil
 	}
 	source, err := d.open()
-	switch d.open = nil; {
+	d.open = nil
+	switch {
 	case err != nil && d.required && (!d.implied || !errors.Is(err, cli.ErrNoRegistry)):
 		return err
 	case err == nil && !d.suggestOnly:
@@ -154,7 +155,8 @@ func (d *decoder) failed(err error) error {
 	if d.ctx.Err() != nil || d.required && errors.Is(err, schema.ErrUnavailable) {
 		return err
 	}
-	if d.failures++; d.failures == 1 {
+	d.failures++
+	if d.failures == 1 {
 		cli.PrintError(d.ctx, d.notes, fmt.Errorf("%w; such data is printed as stored", err))
 	}
 	return nil

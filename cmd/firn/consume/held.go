@@ -53,7 +53,8 @@ func (w *heldWatch) compare(read TopicSpans, written, stable kadm.ListedOffsets)
 		tp := kafka.TopicPartition{Topic: at.Topic, Partition: at.Partition}
 		before, known := w.open[tp]
 		stuck := known && before.stable == at.Offset
-		if open[tp] = (openTransaction{stable: at.Offset, noted: stuck}); stuck && !before.noted {
+		open[tp] = (openTransaction{stable: at.Offset, noted: stuck})
+		if stuck && !before.noted {
 			held.Add(at.Topic, at.Partition, at.Offset)
 		}
 	})

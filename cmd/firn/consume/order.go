@@ -76,7 +76,8 @@ type ordering struct {
 func (c *Request) runInOrder(cmd *cobra.Command, brokers *cli.BrokerFlag, output records.Output) error {
 	f, stderr := reader.SourceFlagsOf(cmd, brokers, c.bucket.server), cmd.ErrOrStderr()
 	f.Store, f.NoBroker, f.Cluster, f.Lease = c.bucket.store, c.bucket.noBroker, c.bucket.cluster, c.bucket.lease
-	if f.Offsets, f.Partitions, f.FromBrokers = c.Offsets, c.Partitions, !c.bucket.wanted(); c.bucket.wanted() {
+	f.Offsets, f.Partitions, f.FromBrokers = c.Offsets, c.Partitions, !c.bucket.wanted()
+	if c.bucket.wanted() {
 		defer catchBrokenPipe()()
 	}
 	o := &ordering{Request: c, flags: f, reading: NewReading(nil, c.Limit), out: cmd.OutOrStdout(), last: scan.AtOnce}
@@ -93,7 +94,8 @@ func (c *Request) runInOrder(cmd *cobra.Command, brokers *cli.BrokerFlag, output
 		return fmt.Errorf("--in-order needs scratch space: %w", err)
 	}
 	warn(stderr, warning)
-	if o.reading.total = o.reading.offsetsLeft(); !c.NoProgress && !cli.IsTerminal(o.out) {
+	o.reading.total = o.reading.offsetsLeft()
+	if !c.NoProgress && !cli.IsTerminal(o.out) {
 		o.reading.progress = cli.NewProgress(stderr, time.Now())
 	}
 	merge := scan.New(scratch, scan.DefaultLead, time.Now())
@@ -101,7 +103,8 @@ func (c *Request) runInOrder(cmd *cobra.Command, brokers *cli.BrokerFlag, output
 		defer merge.Release(chunk)
 		return o.print(chunk)
 	}, o.tick)
-	if o.reading.progress.End(); o.backwards > 0 {
+	o.reading.progress.End()
+	if o.backwards > 0 {
 		warn(stderr, fmt.Sprintf("the output goes back in time at %s, because each partition keeps its order; the first "+
 			"is %s", human.Count(o.backwards, "record"), o.first))
 	}
@@ -233,7 +236,8 @@ func (o *ordering) formatChunk(chunk *scan.Chunk) error {
 		}
 		if records.HasTimestamp(record.Timestamp) {
 			if from.Timestamp < o.last {
-				if o.backwards++; o.first == "" {
+				o.backwards++
+				if o.first == "" {
 					o.first = fmt.Sprintf("offset %d of %s partition %d", record.Offset, record.Topic, record.Partition)
 				}
 			}

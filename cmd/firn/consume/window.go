@@ -72,7 +72,8 @@ func (r *Reading) findSkips(ctx context.Context, topic string, index func(int32)
 			return skips, context.Cause(ctx)
 		}) {
 		partition := partitions[i]
-		if i++; err != nil {
+		i++
+		if err != nil {
 			return err
 		}
 		if spans[partition].End < math.MaxInt64 { // --follow has no total

@@ -101,7 +101,8 @@ func (s *show) produce(ctx context.Context, node Node, progress *bar) error {
 			case err == nil && record.Offset != int64(i) && failure == nil:
 				failure = fmt.Errorf("event %d was acknowledged at offset %d", i, record.Offset)
 			}
-			if acknowledged++; acknowledged%drawnEvery == 0 || acknowledged == int64(len(s.events)) {
+			acknowledged++
+			if acknowledged%drawnEvery == 0 || acknowledged == int64(len(s.events)) {
 				progress.set(acknowledged)
 			}
 		})

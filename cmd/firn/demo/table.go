@@ -64,7 +64,8 @@ func (s *show) exportTable(ctx context.Context, node Node) error {
 	if result.Rows != s.summary.RestoredEnd {
 		return fmt.Errorf("the table has %d rows, but the topic has %d records", result.Rows, s.summary.RestoredEnd)
 	}
-	if s.summary.TableRows, s.summary.TableBytes = result.Rows, result.Bytes; s.summary.Dir != "" {
+	s.summary.TableRows, s.summary.TableBytes = result.Rows, result.Bytes
+	if s.summary.Dir != "" {
 		s.summary.Table = dir
 	}
 	s.display.say("Exported the %d restored flights to an Iceberg table, with a column for each field.", result.Rows)

@@ -120,7 +120,8 @@ func (c *collector) describeCluster(ctx context.Context) error {
 			})
 		})
 	}
-	if attempts.Wait(); slices.Contains(failures, nil) {
+	attempts.Wait()
+	if slices.Contains(failures, nil) {
 		return nil
 	}
 	return errors.Join(failures...)

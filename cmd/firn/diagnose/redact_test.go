@@ -34,7 +34,8 @@ func TestRedactionRemovesTheCausesOfFindings(t *testing.T) {
 		"It fails (the value \"alice\"\nis no number).", "It fails. Cause: alice", "It fails. Record alice", "It fails: alice",
 	} {
 		health := view.Health{Findings: []view.HealthFinding{{What: what, Advice: "Ask alice."}}}
-		if redactHealth(&health); health.Findings[0].What != "It fails …" || health.Findings[0].Advice != "" {
+		redactHealth(&health)
+		if health.Findings[0].What != "It fails …" || health.Findings[0].Advice != "" {
 			t.Errorf("%q becomes %+v", what, health.Findings[0])
 		}
 	}

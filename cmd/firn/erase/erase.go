@@ -155,7 +155,8 @@ func readFile(in io.Reader, name string, format keylist.Format, terms []string) 
 		in = file
 	}
 	var content bytes.Buffer
-	if in = io.TeeReader(io.LimitReader(in, maxFileBytes+1), &content); terms == nil {
+	in = io.TeeReader(io.LimitReader(in, maxFileBytes+1), &content)
+	if terms == nil {
 		_, _, err = keylist.Read(in, format, nil)
 	} else {
 		_, _, err = keylist.ReadValues(in, format, terms, "")
@@ -222,7 +223,8 @@ func (f *flags) order(cmd *cobra.Command, topics []string) (_ *order, err error)
 	if err := f.send(cmd, view.PathErase, topics, ordered, &several); err != nil {
 		return nil, err
 	}
-	if ordered.Erasures = several.Erasures; f.wait {
+	ordered.Erasures = several.Erasures
+	if f.wait {
 		err = await(cmd, f.server, ordered.each()...)
 	}
 	if len(several.Failures) > 0 {

@@ -52,8 +52,10 @@ func (o *order) WriteText(w io.Writer) error {
 	var notes, unreached topicLists
 	for _, e := range all {
 		tableRows := "-"
-		if notes.add(e.Topic, e.Notes); e.Receipt != nil {
-			if unreached.add(e.Topic, e.Receipt.Unreached); e.Receipt.Table != "" {
+		notes.add(e.Topic, e.Notes)
+		if e.Receipt != nil {
+			unreached.add(e.Topic, e.Receipt.Unreached)
+			if e.Receipt.Table != "" {
 				tableRows = cli.Decimal(e.Receipt.TableRows)
 			}
 		}

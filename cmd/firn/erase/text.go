@@ -82,7 +82,8 @@ func (e *erasure) WriteText(w io.Writer) error {
 		line("Receipt", "%s in the bucket", r.Object)
 		writeList(w, unreachedTitle, r.Unreached)
 	}
-	if writeList(w, "Notes", e.Notes); e.Busy() {
+	writeList(w, "Notes", e.Notes)
+	if e.Busy() {
 		fmt.Fprintf(w, "\nFollow it with `firn erase status %s --wait`.\n", e.ID)
 	}
 	return nil

@@ -80,7 +80,8 @@ func TestCompactedTopicWarnsIfTheReadEndsInThePast(t *testing.T) {
 	}
 	// The bucket has the new policy from the next checkpoint on.
 	for deadline := time.Now().Add(time.Minute); !c.warnsOfCompaction("consume t " + alone); {
-		if <-time.After(100 * time.Millisecond); time.Now().After(deadline) {
+		<-time.After(100 * time.Millisecond)
+		if time.Now().After(deadline) {
 			t.Fatal("consume --no-broker does not warn")
 		}
 	}

@@ -37,7 +37,8 @@ func (s *session) exportEvery() error {
 		if first && done == nil || ctx.Err() != nil {
 			return err
 		}
-		if first = false; err != nil {
+		first = false
+		if err != nil {
 			s.note("%s", cli.ErrorLine(ctx, err))
 		}
 		return nil

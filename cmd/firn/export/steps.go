@@ -85,7 +85,8 @@ func (s *session) runSplits(plan *export.Plan, committed bool) (*result, error) 
 			plan.SplitCount()))
 	}
 	done := s.newResult(plan.Topic)
-	if done.brief = true; committed {
+	done.brief = true
+	if committed {
 		s.note("plan %d is already committed", plan.Number)
 		return done, nil
 	}
@@ -103,7 +104,8 @@ func (s *session) runSplits(plan *export.Plan, committed bool) (*result, error) 
 	done.layout, done.split = plan.Layout, true
 	s.noteMisfits(done)
 	done.countReads(&s.in.Batches)
-	if s.countUnmatched(done); done.Skipped > 0 { // the commit does not learn of them
+	s.countUnmatched(done)
+	if done.Skipped > 0 { // the commit does not learn of them
 		return done, cli.Partial(done.skippedError())
 	}
 	return done, nil
@@ -209,7 +211,8 @@ func (f *flags) withPlan(name string, do step) (*result, error) {
 
 // findPlan loads the named plan from the destination, or the newest plan if named has no id.
 func (s *session) findPlan(named printedPlan) (plan *export.Plan, committed bool, err error) {
-	if s.Ledger.Part = s.flags.splits; s.Table != nil {
+	s.Ledger.Part = s.flags.splits
+	if s.Table != nil {
 		s.Table.Part = s.flags.splits
 	}
 	switch {

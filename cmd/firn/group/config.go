@@ -75,7 +75,8 @@ func (g *groupSettings) alter(client *cli.Session, changes map[string]*string) e
 		return nil
 	}
 	for name, value := range changes {
-		if delete(g.Settings, name); value != nil {
+		delete(g.Settings, name)
+		if value != nil {
 			g.Settings[name] = *value
 		}
 	}

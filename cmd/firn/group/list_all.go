@@ -81,7 +81,8 @@ func listOnce(client *cli.Session, types, states []string) listing {
 			outdated := err == nil && len(before.Brokers) > 1 && !agrees(ctx, client.Broker(int(broker.NodeID)), before)
 			mu.Lock()
 			defer mu.Unlock()
-			if found.add(broker.NodeID, response, err); outdated {
+			found.add(broker.NodeID, response, err)
+			if outdated {
 				found.gap = cmp.Or(found.gap, fmt.Errorf("broker %d has different metadata about the coordinators; see `firn "+
 					"cluster health`", broker.NodeID))
 			}

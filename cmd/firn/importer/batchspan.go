@@ -52,7 +52,8 @@ func (b *batchSpans) add(record *kgo.Record) (cut bool) {
 		b.credit -= cost
 		b.restart()
 	}
-	if s.newestMs = max(s.newestMs, ms); s.round != b.round {
+	s.newestMs = max(s.newestMs, ms)
+	if s.round != b.round {
 		s.round, s.startMs, s.batches = b.round, s.newestMs, 0
 	}
 	if s.batches == 0 || index == 0 && record.Key != nil && int(s.batches) < len(b.partitions)-1 {

@@ -148,7 +148,8 @@ func (j *job) settleChanged() error {
 				"--snapshots would import it whole", in.name, human.Count(int(e.records), "record")))
 		}
 		if e.records > 0 {
-			if e.sum = in.sums[e.row]; e.reopened().rejected == 0 {
+			e.sum = in.sums[e.row]
+			if e.reopened().rejected == 0 {
 				e.first = in.opening.texts[0]
 			}
 		}

@@ -64,7 +64,8 @@ func TestChangedRowsAreRefusedWithTheChoices(t *testing.T) {
 			u.firn(line+flag, 1, "f.csv: it has changed", "--accept-changes", "--snapshots")
 		}
 		u.try(line + " --accept-changes")
-		if u.try(line); u.count(topic) != 3 {
+		u.try(line)
+		if u.count(topic) != 3 {
 			t.Errorf("%s has %d records", topic, u.count(topic))
 		}
 	}

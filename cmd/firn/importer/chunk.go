@@ -121,8 +121,10 @@ func (s *sender) decode(c *chunk) {
 			return nil
 		}
 		c.lastSum = rowSum(castagnoli, row)
-		if c.sum += c.lastSum; c.first {
-			if fields.add(row); len(c.records)+len(c.rejected) == 0 {
+		c.sum += c.lastSum
+		if c.first {
+			fields.add(row)
+			if len(c.records)+len(c.rejected) == 0 {
 				c.firstSum = c.lastSum
 			}
 		}
@@ -144,7 +146,8 @@ func (s *sender) decode(c *chunk) {
 		if err := s.topic.checkTopic(record, now); err != nil {
 			return fmt.Errorf("%s %d: %w", in.reader.Unit(), row.Number, err)
 		}
-		if record.Topic = s.topic.name; record.Timestamp.IsZero() && !s.dryRun && m.time == noField {
+		record.Topic = s.topic.name
+		if record.Timestamp.IsZero() && !s.dryRun && m.time == noField {
 			record.Timestamp = now
 		}
 		if len(c.records) == 0 && len(c.rejected) < openingRows {

@@ -189,7 +189,8 @@ func (j *job) arrange(pages, used []*page) []*page {
 			for next < len(pages) && len(pages[next].entries) > 0 {
 				next++
 			}
-			if last = (&page{ledger: &ledger{group: pageGroup(j.scope(), next)}}); next < len(pages) {
+			last = (&page{ledger: &ledger{group: pageGroup(j.scope(), next)}})
+			if next < len(pages) {
 				last = pages[next]
 			}
 			if !slices.Contains(used, last) {

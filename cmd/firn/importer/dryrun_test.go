@@ -29,7 +29,8 @@ files:
 	s.firn(line+" --dry-run -c no.such.setting=1", 1, "no.such.setting")
 	topics, err := s.admin.ListTopics(t.Context())
 	files, _ := os.ReadDir("d")
-	if s.must(err); len(topics) > 0 || len(files) != 2 || len(s.groups()) > 0 || s.transactions() > 0 {
+	s.must(err)
+	if len(topics) > 0 || len(files) != 2 || len(s.groups()) > 0 || s.transactions() > 0 {
 		t.Errorf("the dry run has left %v, %v, %v and %d transactional ids", topics, files, s.groups(), s.transactions())
 	}
 

@@ -136,7 +136,8 @@ func (f *file) sum(ctx context.Context, digest io.Writer, keep bool) error {
 			continue
 		}
 		fmt.Fprintf(digest, "%d %08x %08x\n", n, crc32.ChecksumIEEE(block[:n]), crc32.Checksum(block[:n], castagnoli))
-		if filled = 0; err == io.EOF || err == io.ErrUnexpectedEOF {
+		filled = 0
+		if err == io.EOF || err == io.ErrUnexpectedEOF {
 			if keep {
 				f.kept = block[:n]
 			}
@@ -199,7 +200,8 @@ func (j *job) sumRows(ctx context.Context, in *input, lasts []int64) error {
 	if err := j.open(ctx, in); err != nil {
 		return err
 	}
-	if slices.Sort(lasts); in.sums == nil {
+	slices.Sort(lasts)
+	if in.sums == nil {
 		in.sums, in.lines = map[int64]uint32{}, map[int64]line{}
 	}
 	castagnoli, sum := crc32.MakeTable(crc32.Castagnoli), uint32(0)
@@ -215,7 +217,8 @@ func (j *job) sumRows(ctx context.Context, in *input, lasts []int64) error {
 			return err
 		}
 		err := in.reader.Decode(piece, func(row *rowfile.Row) error {
-			if reach(row.Number - 1); len(lasts) > 0 && lasts[0] == row.Number && in.reader.Unit() == "line" {
+			reach(row.Number - 1)
+			if len(lasts) > 0 && lasts[0] == row.Number && in.reader.Unit() == "line" {
 				in.lines[row.Number] = line{slices.Clone(row.Text), sum}
 			}
 			sum += rowSum(castagnoli, row)

@@ -137,7 +137,8 @@ func numbers(t *testing.T, name string, replace func(n int) string) (good string
 	var file, values strings.Builder
 	for n := 1; n <= 20_000; n++ {
 		row := cmp.Or(replace(n), fmt.Sprintf(`{"at":"2020-01-01","n":%d}`, n))
-		if fmt.Fprintln(&file, row); json.Valid([]byte(row)) && len(row) < 100 {
+		fmt.Fprintln(&file, row)
+		if json.Valid([]byte(row)) && len(row) < 100 {
 			fmt.Fprintln(&values, row)
 		}
 	}

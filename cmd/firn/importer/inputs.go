@@ -90,7 +90,8 @@ func findInputs(ctx context.Context, finder *archive.Finder, args []string, stdi
 	seen, ranges := map[string]bool{}, map[string]*input{}
 	for n, arg := range args {
 		if stream := streamOf(arg, stdin); stream != nil {
-			if stream.argument = n; !seen[arg] {
+			stream.argument = n
+			if !seen[arg] {
 				inputs, seen[arg] = append(inputs, stream), true
 			}
 			continue
@@ -104,7 +105,8 @@ func findInputs(ctx context.Context, finder *archive.Finder, args []string, stdi
 			if seen[path] {
 				continue
 			}
-			if seen[path] = true; !strings.HasSuffix(path, ".parquet") || !exportedName.MatchString(filepath.Base(path)) {
+			seen[path] = true
+			if !strings.HasSuffix(path, ".parquet") || !exportedName.MatchString(filepath.Base(path)) {
 				inputs = append(inputs, in)
 				continue
 			}
@@ -184,10 +186,12 @@ func streamOf(arg string, stdin io.Reader) *input {
 // open creates the input's reader, unless it has one.
 func (in *input) open(ctx context.Context, options rowfile.Options) (err error) {
 	var source archive.Content
-	if options.Name = in.name; options.Format == "" && in.format == rowfile.CSV && in.start.row > 0 {
+	options.Name = in.name
+	if options.Format == "" && in.format == rowfile.CSV && in.start.row > 0 {
 		options.Format = in.format // the run that began the file has settled that
 	}
-	switch options.Constants = in.constants; {
+	options.Constants = in.constants
+	switch {
 	case in.reader != nil:
 		return nil
 	case in.sink != nil:

@@ -139,7 +139,8 @@ func (j *job) checkLayout(in *input) error {
 		return fmt.Errorf("%s is a dump of a topic: pass --layout dump if --value and --partition name fields of the "+
 			"records' values, or --layout plain if they name those of the rows", in.name)
 	case j.example == nil:
-		if j.example, j.found = in, plainLayout; isDump {
+		j.example, j.found = in, plainLayout
+		if isDump {
 			j.found = dumpLayout
 		}
 	case isDump == (j.found == dumpLayout):

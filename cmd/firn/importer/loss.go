@@ -102,7 +102,8 @@ func (a *audit) judgeUnmarked(sent int64, partitions int32) (found loss, err err
 	for _, log := range logs {
 		offsets, epoch = offsets+log.EndOffset, max(epoch, log.Epoch)
 	}
-	switch found.whole, found.doubt = offsets == 0, epoch > 0; {
+	found.whole, found.doubt = offsets == 0, epoch > 0
+	switch {
 	case offsets < sent:
 		found.cause = fmt.Sprintf("the topic has lost rows: earlier runs have sent %d, but it has only %d offsets",
 			sent, offsets)

@@ -175,7 +175,8 @@ func TestAnImportNeverReportsRowsThatARestoreHasLost(t *testing.T) {
 	s.imports("tail b")
 	s.imports("empty a")
 	for n := range pageFiles + 2 {
-		if save(t, fmt.Sprint("many/", n), fmt.Sprintf(`{"n":%d}`, n)); n == pageFiles-1 {
+		save(t, fmt.Sprint("many/", n), fmt.Sprintf(`{"n":%d}`, n))
+		if n == pageFiles-1 {
 			s.imports("pages many")
 			s.upload("pages", 1)
 		}

@@ -69,7 +69,8 @@ func (j *job) checkLosses(p *producer, pages []*page) error {
 func (g *page) reset() {
 	g.committed, g.marks = position{}, nil
 	for _, e := range g.entries {
-		if e.progress = (progress{}); e.user != nil {
+		e.progress = (progress{})
+		if e.user != nil {
 			e.user.begin()
 		}
 	}

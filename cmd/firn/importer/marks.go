@@ -36,7 +36,8 @@ func (m marks) join(other marks) marks {
 	}
 	for partition, one := range other {
 		if known, found := m[partition]; found {
-			if one.first = min(one.first, known.first); known.end > one.end {
+			one.first = min(one.first, known.first)
+			if known.end > one.end {
 				one.end, one.epoch = known.end, known.epoch
 			}
 		}

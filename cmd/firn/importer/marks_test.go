@@ -29,7 +29,8 @@ func TestMarksKeepTheirFormatAndFitTheMetadata(t *testing.T) {
 		many[partition] = mark{math.MaxInt64 - 1, math.MaxInt64, math.MaxInt32}
 	}
 	for n, text := range (position{}).metadata(many) {
-		if offsets[int32(n)] = (kadm.OffsetResponse{Offset: kadm.Offset{Metadata: text}}); len(text) > 1200 {
+		offsets[int32(n)] = (kadm.OffsetResponse{Offset: kadm.Offset{Metadata: text}})
+		if len(text) > 1200 {
 			t.Errorf("page %d has %d bytes", n, len(text))
 		}
 	}

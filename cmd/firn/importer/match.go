@@ -20,7 +20,8 @@ type placement struct {
 
 // begin starts the input at its entry's progress.
 func (in *input) begin() {
-	if in.start = (progress{}); in.entry != nil && (!in.changed || !in.entry.done) {
+	in.start = (progress{})
+	if in.entry != nil && (!in.changed || !in.entry.done) {
 		in.start, in.format = in.entry.progress, cmp.Or(in.format, in.entry.format)
 	}
 	in.at, in.committed = in.start, in.start
@@ -81,7 +82,8 @@ func indexEntries(pages []*page) entryIndex {
 	for _, g := range pages {
 		for _, e := range g.entries {
 			e.user, e.replaced, e.succeeded = nil, false, false
-			if add(fingerprint{content: e.content, variant: e.variant}, storedEntry{g, e}); e.path != [5]byte{} {
+			add(fingerprint{content: e.content, variant: e.variant}, storedEntry{g, e})
+			if e.path != [5]byte{} {
 				add(fingerprint{path: e.path}, storedEntry{g, e})
 			}
 		}
@@ -177,7 +179,8 @@ func (j *job) unplaced() (inputs []*input) {
 // matchUnchanged finds the entries of the inputs that have the same path and content as in an earlier run.
 func (j *job) matchUnchanged(index entryIndex) {
 	for _, in := range j.inputs {
-		if in.placement = (placement{}); in.stream != nil || in.twin != nil {
+		in.placement = (placement{})
+		if in.stream != nil || in.twin != nil {
 			continue
 		}
 		same := index.atPath(in, func(e *entry) bool { return e.content == in.content })
@@ -194,7 +197,8 @@ func (j *job) takeUnchanged(in *input, entries []storedEntry) {
 	if len(entries) == 0 {
 		return
 	}
-	if in.take(entries[0]); len(in.constants) > 0 && in.entry.variant == [4]byte{} {
+	in.take(entries[0])
+	if len(in.constants) > 0 && in.entry.variant == [4]byte{} {
 		j.noteWithoutFields(in)
 	}
 }
@@ -223,7 +227,8 @@ func (j *job) matchChanged(ctx context.Context, index entryIndex, inputs []*inpu
 		if err != nil {
 			return err
 		}
-		if in.takeChanged(in.continued(alike)); in.entry != nil || j.snapshots || len(in.opening.texts) == 0 {
+		in.takeChanged(in.continued(alike))
+		if in.entry != nil || j.snapshots || len(in.opening.texts) == 0 {
 			continue
 		}
 		if slices.ContainsFunc(entries, storedEntry.knowsFirstRow) { // the others are those of older files

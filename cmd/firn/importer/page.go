@@ -139,7 +139,8 @@ func (e *entry) append(to []byte) []byte {
 		}
 	}
 	to = append(append(append(to, flags), e.content[:]...), e.path[:]...)
-	if to = binary.BigEndian.AppendUint32(to, e.sum); flags&entryHasVariant != 0 {
+	to = binary.BigEndian.AppendUint32(to, e.sum)
+	if flags&entryHasVariant != 0 {
 		to = append(to, e.variant[:]...)
 	}
 	to = binary.AppendUvarint(binary.AppendUvarint(to, uint64(e.records)), uint64(e.row-e.records))
@@ -173,11 +174,13 @@ func parseEntries(at position) (entries []*entry, err error) {
 		e.format, rest = entryFormats()[flags>>entryFormatShift], rest[1:]
 		take(e.content[:])
 		take(e.path[:])
-		if take(sum[:]); flags&entryHasVariant != 0 {
+		take(sum[:])
+		if flags&entryHasVariant != 0 {
 			take(e.variant[:])
 		}
 		e.sum, e.records = binary.BigEndian.Uint32(sum[:]), number()
-		if e.row = e.records + number(); flags&entryHasRejected != 0 {
+		e.row = e.records + number()
+		if flags&entryHasRejected != 0 {
 			e.rejected, e.rejectedBytes = number(), number()
 		}
 		if e.isPartial() {
@@ -270,7 +273,8 @@ func (p *producer) readPages(scope string, listed []string) (pages []*page, err 
 			return nil, err
 		}
 		for _, g := range more {
-			if pages = append(pages, g); g.found {
+			pages = append(pages, g)
+			if g.found {
 				end = max(end, len(pages)+probedPages)
 			}
 		}

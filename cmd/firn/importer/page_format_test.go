@@ -54,7 +54,8 @@ func TestPageKeepsItsFormat(t *testing.T) {
 	save(t, "day=1/a", "n\n1\n")
 	inputs, err := find(t, "day=1/a")
 	j := &job{request: &request{id: "again"}, topic: target{name: "flights", id: [16]byte{1}}, inputs: inputs}
-	if j.addDirectoryFields(inputs); err != nil || j.takeFingerprints(t.Context(), false) != nil {
+	j.addDirectoryFields(inputs)
+	if err != nil || j.takeFingerprints(t.Context(), false) != nil {
 		t.Fatal(err)
 	}
 	in := inputs[0]

@@ -35,7 +35,8 @@ func TestPagesHoldManyFilesAndFollowAGrownOrMovedArchive(t *testing.T) {
 	rows := saveNumbered(t, "d", 0, 5*pageFiles)
 	s.firn("import t d --create", 0, "imported 300 records")
 	ends, err := s.admin.ListEndOffsets(t.Context(), "t")
-	if s.must(err); len(s.groups()) != 5 || s.transactions() != 2 || ends["t"][0].Offset > 310 {
+	s.must(err)
+	if len(s.groups()) != 5 || s.transactions() != 2 || ends["t"][0].Offset > 310 {
 		t.Errorf("%d groups, %d transactional ids, and %d offsets", len(s.groups()), s.transactions(), ends["t"][0].Offset)
 	}
 	s.must(os.Rename("d", "moved"))

@@ -201,7 +201,8 @@ func (p *producer) spread(outlets []outlet, of func(i int) int, batch []kgo.Reco
 				if to.ledger != nil {
 					to.ledger.noteSent(record)
 				}
-				if left--; left == 0 {
+				left--
+				if left == 0 {
 					p.alive()
 					done()
 				}
@@ -308,13 +309,15 @@ func (p *producer) commitShares(shares []share, last bool) error {
 	case len(shares) > 0: // the transaction has only offsets, so kgo is unaware of it and cannot end it
 		err = p.ask("commit", func() error { return p.end(ctx, p.identity, kgo.TryCommit) })
 	}
-	if p.broken = err; err != nil {
+	p.broken = err
+	if err != nil {
 		return err
 	}
 	for _, s := range shares {
 		s.settle()
 	}
-	if p.producing = false; last {
+	p.producing = false
+	if last {
 		// EndTxn returns before the commit is visible to consumers, but a repeated EndTxn succeeds only once it is. Repeat
 		// it, so that all records are readable when the import exits.
 		_ = p.ask("commit", func() error { return p.end(ctx, p.identity, kgo.TryCommit) })

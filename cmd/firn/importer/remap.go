@@ -34,13 +34,15 @@ func (r *request) mappingFlags() string {
 	add("--key", r.key)
 	add("--value", r.value)
 	add("--time", r.time)
-	if add("--time-format", r.timeFormat); r.timeZone != "UTC" {
+	add("--time-format", r.timeFormat)
+	if r.timeZone != "UTC" {
 		add("--time-zone", r.timeZone)
 	}
 	for _, header := range slices.Sorted(slices.Values(r.headers)) {
 		add("--header", header)
 	}
-	if add("--partition", r.partition); r.repartition {
+	add("--partition", r.partition)
+	if r.repartition {
 		words = append(words, "--repartition")
 	}
 	words = append(words, r.schemas.Loaded()...)

@@ -49,10 +49,12 @@ func (j *job) reclaim(ctx context.Context) (p *producer, err error) {
 	j.inputs, j.resuming = nil, true
 	var known []progress
 	for _, in := range all {
-		if in.close(); in.firstStart == nil {
+		in.close()
+		if in.firstStart == nil {
 			in.firstStart = new(in.start.records)
 		}
-		if in.start = in.committed; in.twin == nil && !in.committed.done {
+		in.start = in.committed
+		if in.twin == nil && !in.committed.done {
 			j.inputs, known = append(j.inputs, in), append(known, in.committed)
 		}
 	}

@@ -226,7 +226,8 @@ func (j *job) noteSkipped() {
 	for _, in := range j.inputs {
 		switch {
 		case in.twin != nil:
-			if twins++; twins <= namedSkips {
+			twins++
+			if twins <= namedSkips {
 				j.note(fmt.Sprintf("%s: skipped, because it is the same file as %s", in.name, in.twin.name))
 			}
 		case in.start.done:

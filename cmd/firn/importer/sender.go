@@ -42,11 +42,13 @@ type sender struct {
 }
 
 func (j *job) send(ctx context.Context, p *producer, inputs []*input) error {
-	if j.settleDoubt(); len(inputs) == 0 {
+	j.settleDoubt()
+	if len(inputs) == 0 {
 		return nil
 	}
 	for _, in := range inputs {
-		if in.at = in.start.reopened(); in.stream != nil {
+		in.at = in.start.reopened()
+		if in.stream != nil {
 			j.samples.Apply(in.reader)
 		}
 		if p != nil && in.start.records > 0 {
@@ -153,7 +155,8 @@ func (s *sender) take(c *chunk) error {
 		// Wait until the commit is visible: the next run looks for a renamed file before it fences this one.
 		return errors.Join(err, s.commit(s.wrote))
 	}
-	if in.at = at; len(s.moved) == 0 || s.moved[len(s.moved)-1] != in {
+	in.at = at
+	if len(s.moved) == 0 || s.moved[len(s.moved)-1] != in {
 		s.moved = append(s.moved, in)
 	}
 	if at.done {
@@ -315,7 +318,8 @@ func (s *sender) produce(c *chunk) error {
 		s.lastTime = c.records[i].Timestamp
 	}
 	var l *ledger
-	if s.wrote = s.wrote || len(c.records) > 0; c.in.page != nil {
+	s.wrote = s.wrote || len(c.records) > 0
+	if c.in.page != nil {
 		l = c.in.page.ledger
 	}
 	return s.producer.produce(l, c.records, func() { s.reuse(c) })
@@ -330,7 +334,8 @@ func (s *sender) commit(last bool) error {
 	var pages []*page
 	for _, in := range s.moved {
 		if in.page != nil {
-			if in.entry.progress, in.entry.format = in.at, in.format; !slices.Contains(pages, in.page) {
+			in.entry.progress, in.entry.format = in.at, in.format
+			if !slices.Contains(pages, in.page) {
 				pages = append(pages, in.page)
 			}
 		}

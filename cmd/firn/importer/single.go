@@ -44,7 +44,8 @@ func (j *job) findSingles(p *producer, listed []string) (map[*input]*ledger, err
 	for _, in := range j.inputs {
 		names := in.oldGroups()
 		if at := slices.IndexFunc(names, func(name string) bool { return free[name] != nil }); at >= 0 {
-			if singles[in] = free[names[at]]; at > 0 {
+			singles[in] = free[names[at]]
+			if at > 0 {
 				j.noteWithoutFields(in)
 			}
 			delete(free, names[at])
@@ -93,7 +94,8 @@ func (j *job) finishSingle(ctx context.Context, in *input) error {
 	if err := j.checkLosses(p, []*page{in.page}); err != nil {
 		return err
 	}
-	if in.begin(); in.start.done {
+	in.begin()
+	if in.start.done {
 		return nil
 	}
 	return j.send(ctx, p, []*input{in})

@@ -27,7 +27,8 @@ type sinkFile struct {
 
 // useSink joins each file of values with those of its keys and headers, and sorts them by partition and offset.
 func (j *job) useSink(ctx context.Context, sink *rowfile.SinkLayout) (err error) {
-	if j.found, j.reading.Sink = layout(sink.Name), sink; len(j.singles) > 0 {
+	j.found, j.reading.Sink = layout(sink.Name), sink
+	if len(j.singles) > 0 {
 		return errors.New("an earlier release has begun to import these files as plain rows: pass --layout plain " +
 			"to continue, or import them into a new topic")
 	}
@@ -150,7 +151,8 @@ func checkCompanions(inputs []*input) error {
 			continue
 		}
 		before := cmp.Or(last, in)
-		if last = in; before.sink.partition == in.sink.partition &&
+		last = in
+		if before.sink.partition == in.sink.partition &&
 			(before.sink.keys != nil && in.sink.keys == nil || before.sink.headers != nil && in.sink.headers == nil) {
 			return fmt.Errorf("%s: it lacks a .keys or .headers file that %s has. If the sink is still uploading, repeat the "+
 				"command later. If its settings have changed, import the older and the newer files with separate commands",

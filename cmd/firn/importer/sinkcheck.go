@@ -177,7 +177,8 @@ func (j *job) compareOffsets() {
 		case in.sink.values == nil:
 			missing -= rows
 		case room != unknownRoom:
-			if missing += room - rows; rows > room && full == nil {
+			missing += room - rows
+			if rows > room && full == nil {
 				full = in
 			} else if rows < room && sparse == nil {
 				sparse = in

@@ -48,7 +48,8 @@ func (j *job) checkRestore(p *producer, counted []marks) error {
 				"this file. Pass --allow-duplicates if the files were not imported before the restore, or to send their rows "+
 				"again. Otherwise import into a new topic", in.name, j.topic.name)
 		}
-		if in.notes = append(in.notes, warning); first {
+		in.notes = append(in.notes, warning)
+		if first {
 			j.note(in.name + ": " + warning)
 		}
 		first = false

@@ -220,7 +220,8 @@ func (j *job) surveyFirstRows(in *input, piece *rowfile.Piece, found *survey) er
 			return nil
 		}
 		found.add(record.Timestamp, record.Partition)
-		if good++; good <= checkedRows {
+		good++
+		if good <= checkedRows {
 			return cmp.Or(j.checkPlain(in, row), j.checkDumpTopic(in, row))
 		}
 		if alike && !slices.Contains(fields.present, false) {

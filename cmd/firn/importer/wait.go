@@ -64,7 +64,8 @@ func (p *producer) wait(doing string, do func() error) error {
 	p.waiting.Store(true)
 	defer p.waiting.Store(false)
 	err := do()
-	if p.returned = time.Now(); errors.Is(err, context.Canceled) {
+	p.returned = time.Now()
+	if errors.Is(err, context.Canceled) {
 		err = cmp.Or(context.Cause(p.client.Ctx), err)
 	}
 	if err == nil {

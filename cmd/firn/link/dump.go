@@ -196,7 +196,8 @@ func replay(files []*dumpedFile) (map[access.CredentialID]scramRecord, error) {
 	current := map[access.CredentialID]scramRecord{}
 	for _, r := range history {
 		id := access.CredentialID{User: r.Data.Name, Mechanism: r.Data.Mechanism}
-		if current[id] = r; r.Type == removeRecord {
+		current[id] = r
+		if r.Type == removeRecord {
 			delete(current, id)
 		}
 	}

@@ -39,7 +39,8 @@ func (s *status) WriteText(w io.Writer) error {
 		writeSome(&notes, link.Transactions, func(t view.LinkTransaction) string {
 			return "open transaction: " + transaction(t)
 		})
-		if writeWarnings(&notes, link); notes.Len() > 0 {
+		writeWarnings(&notes, link)
+		if notes.Len() > 0 {
 			fmt.Fprint(w, "\n", &notes)
 		}
 	}

@@ -16,11 +16,13 @@ func TestOnlyTheFirstCollectionIsPostponed(t *testing.T) {
 	runtime.GC() // so that none is due
 	defer debug.SetGCPercent(debug.SetGCPercent(100))
 	t.Setenv("GOGC", "100")
-	if postponeCollection(); percent() != 100 {
+	postponeCollection()
+	if percent() != 100 {
 		t.Fatalf("GOGC=100 became %d", percent())
 	}
 	t.Setenv("GOGC", "")
-	if postponeCollection(); percent() != firstCollectionPercent {
+	postponeCollection()
+	if percent() != firstCollectionPercent {
 		t.Fatalf("%d %% before the first collection", percent())
 	}
 	for collections := 0; percent() != 100; collections++ { // cleanups run on a goroutine of the runtime

@@ -38,7 +38,8 @@ func TestDirectoriesThatAreOpenToAllGetAWarning(t *testing.T) {
 	}
 	lines.Reset()
 	chmod(".", 0o750)
-	if warnOfOpenDirectories(logger, cfg); lines.Len() > 0 {
+	warnOfOpenDirectories(logger, cfg)
+	if lines.Len() > 0 {
 		t.Errorf("a warning below a closed parent: %s", &lines)
 	}
 }

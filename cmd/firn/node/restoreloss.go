@@ -30,7 +30,8 @@ func (r *restoreResult) loss() (loss restoreLoss) {
 		for _, p := range topic.Partitions {
 			switch {
 			case p.ReportedAt != "":
-				if loss.reported++; loss.reported == 1 || p.ReportedAt < loss.earliestReport {
+				loss.reported++
+				if loss.reported == 1 || p.ReportedAt < loss.earliestReport {
 					loss.earliestReport = p.ReportedAt
 				}
 			case topic.Tiered && i < len(r.Topics):

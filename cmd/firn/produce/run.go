@@ -245,14 +245,16 @@ func (d *delivery) prepare(record *kgo.Record, defaults *recordDefaults) error {
 
 func (d *delivery) produce(record *kgo.Record, number int64) {
 	d.mu.Lock()
-	if d.outstanding++; d.outstanding == 1 {
+	d.outstanding++
+	if d.outstanding == 1 {
 		d.stalled.Reset(d.request.Timeout)
 	}
 	d.mu.Unlock()
 	d.client.Produce(d.client.Ctx, record, func(record *kgo.Record, err error) {
 		d.mu.Lock()
 		defer d.mu.Unlock()
-		if d.outstanding--; d.outstanding == 0 {
+		d.outstanding--
+		if d.outstanding == 0 {
 			d.stalled.Stop()
 		} else {
 			d.stalled.Reset(d.request.Timeout)

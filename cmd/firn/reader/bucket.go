@@ -115,7 +115,8 @@ func ReadBucket(ctx context.Context, reader *bulk.Reader, snapshot *bulk.Snapsho
 			if err := visit(&s.part, s.next); err != nil {
 				return err
 			}
-			if s.decodePart(decompressor); s.part.Err != nil {
+			s.decodePart(decompressor)
+			if s.part.Err != nil {
 				return &bulk.DamagedError{Partition: s.of.Partition, Next: s.next, Key: at.Split.Key, Err: s.part.Err}
 			}
 		}
@@ -145,7 +146,8 @@ func (s *split) decodePart(decompressor kgo.Decompressor) (bytes int64) {
 	for s.part = (kgo.FetchPartition{Partition: s.of.Partition}); len(s.rest) > 0 && bytes < partBytes; {
 		answer.RecordBatches, options.Offset, s.rest = s.rest[0], s.next, s.rest[1:]
 		part, next := kgo.ProcessFetchPartition(options, &answer, decompressor, count)
-		if s.part = part; part.Err != nil {
+		s.part = part
+		if part.Err != nil {
 			return bytes
 		}
 		all, s.next = append(all, part.Records...), next

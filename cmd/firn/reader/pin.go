@@ -108,7 +108,8 @@ func (p *Pin) Release(ctx context.Context) {
 	if err == nil {
 		err = server.Delete(ctx, view.PathPins+"/"+p.Held.ID, &view.PinStatus{})
 	}
-	if p.Held, p.RenewAt = nil, (time.Time{}); err != nil && !errors.As(err, new(httpapi.NotFoundError)) {
+	p.Held, p.RenewAt = nil, (time.Time{})
+	if err != nil && !errors.As(err, new(httpapi.NotFoundError)) {
 		p.Note("failed to release the pin; the broker keeps the objects until the lease expires: %s",
 			cli.ErrorLine(ctx, err))
 	}

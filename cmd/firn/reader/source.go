@@ -55,7 +55,8 @@ func (s *Source) Open(topic string) (err error) {
 	}
 	s.Ctx, s.Client, s.Pin.Held, s.Batches = s.flags.cmd.Context(), nil, nil, source.Topic{Detour: s.noteDetour}
 	cli.LowerPriority(s.Ctx)
-	if s.Topic, s.Log = topic, &s.Batches; s.flags.NoBroker {
+	s.Topic, s.Log = topic, &s.Batches
+	if s.flags.NoBroker {
 		return s.openCheckpoint()
 	}
 	if s.Client, err = s.flags.Brokers.Connect(s.Ctx); err != nil {

@@ -170,7 +170,8 @@ func (m *mover) collect(moving moves) error {
 		return is
 	})
 	since := m.astray
-	if m.astray = (time.Time{}); len(ended) == 0 {
+	m.astray = (time.Time{})
+	if len(ended) == 0 {
 		return nil
 	}
 	placed, err := m.placed(topicsOf(ended))
@@ -218,7 +219,8 @@ func (m *mover) advance(changed bool) error {
 	if err := m.throttle(cluster, spec); err != nil {
 		return err
 	}
-	if m.noted = len(spec.Moves) > 0; len(next) == 0 {
+	m.noted = len(spec.Moves) > 0
+	if len(next) == 0 {
 		return nil
 	}
 	rejected, err := m.reassign(next)

@@ -103,7 +103,8 @@ func checkAltered(r *kmsg.IncrementalAlterConfigsResponse) error {
 func (c *Client) throttle(cluster map[string]string, spec throttle.Spec) (err error) {
 	now := throttle.Settings{Cluster: cluster}
 	topics := slices.AppendSeq(topicsOf(spec.Moves), maps.Keys(throttle.Read(cluster).Topics))
-	if slices.Sort(topics); len(topics) > 0 {
+	slices.Sort(topics)
+	if len(topics) > 0 {
 		if now.Topics, err = c.describe(slices.Compact(topics)...); err != nil {
 			return err
 		}

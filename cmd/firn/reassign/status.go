@@ -111,7 +111,8 @@ func (c *Client) tidy() (left throttle.Note, cleaned bool, err error) {
 		if moving, err := c.underWay(); err != nil || len(moving.noted(note)) > 0 {
 			return note, false, err
 		}
-		if first = text; time.Since(begun) < orphanTimeout {
+		first = text
+		if time.Since(begun) < orphanTimeout {
 			if err := c.pause(); err != nil {
 				return note, false, err
 			}

@@ -41,7 +41,8 @@ type Spec struct {
 func Plan(s *Survey, spec Spec) (*Work, error) {
 	chosen := map[string]bool{}
 	for _, topic := range spec.Topics {
-		if chosen[topic] = true; s.partition(kafka.TopicPartition{Topic: topic}) == nil {
+		chosen[topic] = true
+		if s.partition(kafka.TopicPartition{Topic: topic}) == nil {
 			return nil, noTopic(topic)
 		}
 	}
@@ -112,7 +113,8 @@ func fromFile(s *Survey, entries []fileEntry) (*Work, error) {
 				return nil, fmt.Errorf("%s: %w", id, err)
 			}
 		}
-		if work.elect = append(work.elect, id); !slices.Equal(p.Replicas, target) {
+		work.elect = append(work.elect, id)
+		if !slices.Equal(p.Replicas, target) {
 			work.moves = append(work.moves, p.MoveTo(target))
 		}
 	}

@@ -34,7 +34,8 @@ func (d *disorder) add(partition int32, from scan.Origin, clock, lead int64) {
 	if timestamp == noTimestamp || distance <= lead {
 		return
 	}
-	if kind.count++; distance > kind.distance {
+	kind.count++
+	if distance > kind.distance {
 		*kind = outliers{kind.count, partition, from.Offset, timestamp, distance}
 	}
 }

@@ -65,7 +65,8 @@ func (f *follower) poll() error {
 	offsets := map[kafka.TopicPartition]int64{}
 	for _, topic := range f.topics {
 		for partition, offset := range fetched[topic] {
-			if err = cmp.Or(err, offset.Err); offset.At >= 0 {
+			err = cmp.Or(err, offset.Err)
+			if offset.At >= 0 {
 				offsets[kafka.TopicPartition{Topic: topic, Partition: partition}] = offset.At
 			}
 		}
@@ -73,7 +74,8 @@ func (f *follower) poll() error {
 	if errors.Is(err, kerr.GroupIDNotFound) {
 		err = nil
 	}
-	if f.failure = err; err == nil {
+	f.failure = err
+	if err == nil {
 		f.offsets = offsets
 	}
 	switch code, isKafka := errors.AsType[*kerr.Error](err); {
@@ -107,7 +109,8 @@ func (f *follower) report(awaited commit, eventTime int64, now time.Time) string
 	if lag < f.lag { // other offsets may advance over the records of other producers
 		f.moved = now
 	}
-	if f.lag = lag; now.Sub(f.moved) < firstReport || now.Sub(f.reported) < reportInterval {
+	f.lag = lag
+	if now.Sub(f.moved) < firstReport || now.Sub(f.reported) < reportInterval {
 		return ""
 	}
 	f.reported = now

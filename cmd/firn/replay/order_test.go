@@ -115,7 +115,8 @@ func TestOrderCountsAndNamesRecordsThatAreOutOfIt(t *testing.T) {
 	s.must(json.Unmarshal([]byte(s.firn("replay t --to u --create --in-order --lead 30m -f json", 0,
 		"sent 2 records more than 30 minutes late", "offset 10 of source partition 1", "is 3 days late",
 		"sent 1 record more than 30 minutes early", "offset 20 of source partition 1", "--until")), &result))
-	if s.has("u", s.read("t")); result.OutOfOrder != 3 {
+	s.has("u", s.read("t"))
+	if result.OutOfOrder != 3 {
 		t.Errorf("the result is %+v", result)
 	}
 }

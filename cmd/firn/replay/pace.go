@@ -125,7 +125,8 @@ func (c commit) lag(offsets map[kafka.TopicPartition]int64) (slowest kafka.Topic
 	var most int64
 	for partition, end := range c.ends {
 		behind := max(end-offsets[partition], 0)
-		if total += behind; behind > most || behind == most && partition.Compare(slowest) < 0 {
+		total += behind
+		if behind > most || behind == most && partition.Compare(slowest) < 0 {
 			slowest, most = partition, behind
 		}
 	}

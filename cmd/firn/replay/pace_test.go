@@ -66,7 +66,8 @@ func TestPaceRemembersFewCommitsForAStoppedGroup(t *testing.T) {
 		p.advance(n, time.Time{})
 		p.committed(offsets(n + 1))
 	}
-	if p.observe(offsets(999)); len(p.unread) != 1 || p.unread[0].from != maxUnread-1 {
+	p.observe(offsets(999))
+	if len(p.unread) != 1 || p.unread[0].from != maxUnread-1 {
 		t.Errorf("the group has not read the last record, but the pace waits for %v", p.unread)
 	}
 }

@@ -128,7 +128,8 @@ func (s *site) interrupt(line string, target *site) (result replayed) {
 		return out != "" || len(ended) > 0
 	})
 	cancel()
-	if s.must(json.Unmarshal([]byte(<-ended), &result)); result.Done || result.Records != 1 {
+	s.must(json.Unmarshal([]byte(<-ended), &result))
+	if result.Done || result.Records != 1 {
 		s.Fatalf("the interrupted replay reports %+v", result)
 	}
 	return result

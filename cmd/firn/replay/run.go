@@ -168,7 +168,8 @@ func (j *job) startSender(planned []*route) error {
 	}
 	for _, r := range j.routesWith(func(r *route) bool { return !r.result.Done }) {
 		ordered := r.plan.InOrder || slices.Contains(planned, r) || r.result.Earlier == 0 || r.position.Lost
-		if r.plan.InOrder = scratch != nil && ordered; scratch != nil && !ordered {
+		r.plan.InOrder = scratch != nil && ordered
+		if scratch != nil && !ordered {
 			r.note("an earlier run did not order its records by time, so a job with windows may drop many of the rest as " +
 				"late: to rebuild its results, replay into a new topic")
 		}
@@ -246,7 +247,8 @@ func (j *job) noteRisks() {
 }
 
 func (j *job) restartProgress() {
-	if j.progress.End(); !j.noProgress {
+	j.progress.End()
+	if !j.noProgress {
 		j.progress = cli.NewProgress(j.cmd.ErrOrStderr(), time.Now())
 	}
 }

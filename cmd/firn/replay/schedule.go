@@ -49,7 +49,8 @@ func (r *route) advance() error {
 	}
 	window, gap := nextWindow(last.Window, last.Began, r.criteria.Window, r.began)
 	start, joins := r.startOfOffsets(last.Began)
-	if r.filter.Window = window; gap == "" {
+	r.filter.Window = window
+	if gap == "" {
 		window.Since = last.Window.Since
 		if joins && !last.Window.Until.IsZero() { // below the last ends, only these records are left
 			r.filter.Window = records.Window{Since: last.Window.Until}
@@ -63,7 +64,8 @@ func (r *route) advance() error {
 	}
 	p := &r.plan
 	p.Version, p.Round, p.Repartition, p.Gap = laterPlanVersion, last.Round+1, last.Repartition, gap
-	if p.Window, r.filter.Window = window, window; gap == "" && joins {
+	p.Window, r.filter.Window = window, window
+	if gap == "" && joins {
 		p.reachBack(&last, r.logStarts, start.Kind == records.AtStart)
 	}
 	if err := p.exclude(&last); err != nil {
@@ -210,7 +212,8 @@ func (p *plan) exclude(last *plan) error {
 
 // restart prepares a plan for a target that has lost all records of the replay.
 func (p *plan) restart() {
-	if p.rewind(); p.Round > 0 {
+	p.rewind()
+	if p.Round > 0 {
 		p.Gap = "the target has also lost the records of earlier windows: copy them with a fixed --since and --until"
 	}
 }

@@ -114,7 +114,8 @@ func TestScheduledReplayOfOffsetsCopiesNewRecords(t *testing.T) {
 		s.firn("replay t --to u -o @-1h", 0, "replayed 1 record")
 	}
 	p := plan{Spans: []span{{0, 9, 9, 12, 0}}}
-	if s.must(p.exclude(&plan{Spans: []span{{0, 0, 4, 4, 0}}})); !strings.Contains(p.Gap, "gap of 5 offsets") {
+	s.must(p.exclude(&plan{Spans: []span{{0, 0, 4, 4, 0}}}))
+	if !strings.Contains(p.Gap, "gap of 5 offsets") {
 		t.Errorf("the gap is %q", p.Gap)
 	}
 }
@@ -182,7 +183,8 @@ func TestScheduledReplayCopiesOffsetsThatTheSourceHasReused(t *testing.T) {
 	last := plan{Spans: []span{{0, 0, 10, 10, 0}}}
 	next := plan{Spans: []span{{0, 0, 0, 12, 1}}}
 	s.must(r.dropLostEnds(last.Spans))
-	if s.must(next.exclude(&last)); next.Spans[0].next != 4 {
+	s.must(next.exclude(&last))
+	if next.Spans[0].next != 4 {
 		t.Errorf("the next window has the spans %v", next.Spans)
 	}
 }

@@ -60,7 +60,8 @@ func (j *job) newSender(scratch *scan.Scratch) *sender {
 	}
 	widths := map[string]int{}
 	for _, r := range j.routes {
-		if r.starts = r.plan.pending(); scratch != nil {
+		r.starts = r.plan.pending()
+		if scratch != nil {
 			widths[r.to] = max(widths[r.to], cmp.Or(int(r.plan.Repartition), len(r.starts)))
 		}
 	}

@@ -88,7 +88,8 @@ func (r *route) newPlan() error {
 	}
 	r.logStarts = map[int32]int64{}
 	for _, w := range wanted {
-		if r.logStarts[w.Partition] = w.LogStart; w.From < w.To || !r.plan.Began.IsZero() {
+		r.logStarts[w.Partition] = w.LogStart
+		if w.From < w.To || !r.plan.Began.IsZero() {
 			r.plan.Spans = append(r.plan.Spans, span{w.Partition, w.From, w.From, w.To, kafka.NoLeaderEpoch})
 		}
 	}

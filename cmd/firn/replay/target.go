@@ -190,7 +190,8 @@ func (r *route) checkRecord(record *kgo.Record, now time.Time) error {
 // address sets the target topic, partition and timestamp of a record. With --repartition, the keyless records of a
 // source partition all go to one target partition, and so keep their order.
 func (r *route) address(record *kgo.Record) {
-	if record.Topic = r.to; r.newTimestamps {
+	record.Topic = r.to
+	if r.newTimestamps {
 		record.Timestamp = time.Time{}
 	}
 	switch {

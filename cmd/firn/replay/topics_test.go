@@ -21,7 +21,8 @@ func (s *site) interleave(count int) {
 	s.firn("topic create b -p 2 -c retention.ms=-1", 0)
 	all := minutes(count, 4)
 	for n, r := range all {
-		if r.Topic = "a"; n%3 == 0 {
+		r.Topic = "a"
+		if n%3 == 0 {
 			r.Topic, r.Partition = "b", r.Partition%2
 		}
 	}
@@ -54,7 +55,8 @@ func TestSeveralTopicsAreCopiedOnceEach(t *testing.T) {
 	for _, one := range result.Topics { // the receipts of erasures rely on this
 		offsets, err := admin.FetchOffsets(t.Context(), one.Group)
 		from := fmt.Sprintf(`"from":"%s"`, kafka.TopicID(listed[one.Topic].ID))
-		if s.must(err); !strings.Contains(offsets[one.To][0].Metadata, from) {
+		s.must(err)
+		if !strings.Contains(offsets[one.To][0].Metadata, from) {
 			t.Errorf("the position in %s lacks %s: %v", one.To, from, offsets)
 		}
 	}

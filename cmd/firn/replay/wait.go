@@ -67,7 +67,8 @@ func (s *sender) noteSent(origins []scan.Origin) {
 func (r *rateFlag) step(all []kgo.Record, room int64) (count int, cost int64) {
 	for bytes := int64(0); count < len(all); {
 		bytes, count = bytes+records.Size(&all[count]), count+1
-		if cost++; r.inBytes {
+		cost++
+		if r.inBytes {
 			cost = bytes
 		}
 		if bytes >= room || r.perSecond > 0 && cost >= r.perSecond/stepsPerSecond {
@@ -90,7 +91,8 @@ func (s *sender) awaitRate(cost int64) error {
 		}
 		ctx, cancel := context.WithTimeout(s.ctx, transactionInterval)
 		_, err := s.bucket.Spend(ctx, cost)
-		if cancel(); err == nil {
+		cancel()
+		if err == nil {
 			return nil
 		}
 	}
@@ -131,7 +133,8 @@ func (s *sender) awaitGroup(due int64) error {
 		if err := f.poll(); err != nil {
 			return err
 		}
-		if s.pace.observe(f.offsets); due <= s.pace.horizon() {
+		s.pace.observe(f.offsets)
+		if due <= s.pace.horizon() {
 			s.estimate.wait(byGroup, began)
 			s.noteEstimate()
 			return nil

@@ -28,7 +28,8 @@ func (j *job) prepareSelection() (err error) {
 		}
 		return j.from.Registry.Open(j.ctx, client)
 	})
-	if j.decode = reader.Decoder(j.ctx, open); j.criteria.Decoding.Demanded() {
+	j.decode = reader.Decoder(j.ctx, open)
+	if j.criteria.Decoding.Demanded() {
 		if _, err = open(); errors.Is(err, cli.ErrNoRegistry) {
 			return errors.New("--decode finds no schema registry: use --registry URL")
 		}
@@ -102,7 +103,8 @@ func (j *job) testSpans(spans []scan.Span, offsets int64) ([]scan.Span, error) {
 	const recordsPerTick = 256
 	count := 0
 	visit := func(*kgo.Record, bool) error {
-		if count++; count%recordsPerTick == 1 {
+		count++
+		if count%recordsPerTick == 1 {
 			j.showProgress("sent", 0, 0, func() time.Duration { return 0 })
 			_ = j.renewPins() // without a pin, the records come from the brokers
 		}
@@ -116,7 +118,8 @@ func (j *job) testSpans(spans []scan.Span, offsets int64) ([]scan.Span, error) {
 		if _, err := r.Read(j.ctx, r.Next+min(offsets, r.End-r.Next), visit); err != nil {
 			return nil, err
 		}
-		if offsets, spans[0] = offsets-(r.Next-spans[0].Next), r.Span; r.Next >= r.End {
+		offsets, spans[0] = offsets-(r.Next-spans[0].Next), r.Span
+		if r.Next >= r.End {
 			spans = spans[1:]
 		}
 	}

@@ -153,7 +153,8 @@ func (r *refill) release(keep int) error {
 		if due != AtOnce {
 			r.oldest = min(r.oldest, due)
 		}
-		if r.last = (head{kind: headSkipped, due: due, next: record.offset + 1}); record.selected {
+		r.last = (head{kind: headSkipped, due: due, next: record.offset + 1})
+		if record.selected {
 			r.last.kind = headRecord
 			if err := r.queue(r.last); err != nil {
 				return err

@@ -50,7 +50,8 @@ func (l *lookahead) pop(lead int64) (record scanned, due int64) {
 			delayed, oldest = delayed+1, min(oldest, time)
 		}
 	}
-	if due = record.time; delayed > l.size/2 && delayed >= fewestDelayed {
+	due = record.time
+	if delayed > l.size/2 && delayed >= fewestDelayed {
 		due = oldest
 	}
 	l.clock = max(l.clock, due)

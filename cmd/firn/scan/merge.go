@@ -84,7 +84,8 @@ func (m *merge) collect(ctx context.Context) error {
 		m.active, m.promised = m.active-1, m.promised-r.bytes
 		m.yield = yield{m.yield.offsets + l.yield.offsets, m.yield.bytes + l.yield.bytes}
 		l.queued, l.lastQueued, l.lastDue, l.refilling = l.queued+r.queued, r.queued, max(l.lastDue, r.last.due), false
-		if l.exhausted = l.unread.Next >= l.unread.End; l.merging || l.queued == 0 {
+		l.exhausted = l.unread.Next >= l.unread.End
+		if l.merging || l.queued == 0 {
 			continue
 		}
 		if err := m.loadHead(l); err != nil {
@@ -170,9 +171,11 @@ func (m *merge) sendChunk(ctx context.Context) error {
 		if err := m.take(l); err != nil {
 			return err
 		}
-		if more = l.head.kind == headRecord && !m.chunk.full(); l.queued == 0 {
+		more = l.head.kind == headRecord && !m.chunk.full()
+		if l.queued == 0 {
 			heap.Pop(&m.ready)
-			if l.merging = false; !l.exhausted {
+			l.merging = false
+			if !l.exhausted {
 				m.waiting++
 			}
 			break
@@ -188,7 +191,8 @@ func (m *merge) sendChunk(ctx context.Context) error {
 // take adds a lane's head to the chunk.
 func (m *merge) take(l *lane) error {
 	h, c := l.head, m.chunk
-	switch c.Span, c.Next = l.index, h.next; h.kind {
+	c.Span, c.Next = l.index, h.next
+	switch h.kind {
 	case headSkipped:
 	case headDeleted:
 		c.Deleted = &source.GapError{Range: source.Range{Partition: l.partition, From: h.from, To: h.next}}

@@ -129,7 +129,8 @@ func (h *history) merge(t *testing.T, filter records.Filter, bytes int64) *merge
 			}
 			at.Next, got.dues = from.Offset+1, append(got.dues, from.Due)
 		}
-		if got.records = append(got.records, c.Records...); c.Deleted != nil {
+		got.records = append(got.records, c.Records...)
+		if c.Deleted != nil {
 			got.deleted = append(got.deleted, c.Deleted.Range)
 		}
 		if c.Next < spans[c.Span].Next {

@@ -19,7 +19,8 @@ func (m *mergeResult) droppedByAJob(grace time.Duration) (dropped, all int) {
 		if string(r.Key) != "good" {
 			continue
 		}
-		if all++; streamTime.Sub(r.Timestamp) > grace {
+		all++
+		if streamTime.Sub(r.Timestamp) > grace {
 			dropped++
 		}
 		if r.Timestamp.After(streamTime) {
@@ -33,7 +34,8 @@ func (m *mergeResult) droppedByAJob(grace time.Duration) (dropped, all int) {
 func busyAndQuiet(at600 func(*history)) *history {
 	h := &history{partitions: make([][]kgo.Record, 2)}
 	for n := range 1440 {
-		if h.add(1, kgo.Record{Key: []byte("good"), Timestamp: minute(n)}); n%30 == 0 {
+		h.add(1, kgo.Record{Key: []byte("good"), Timestamp: minute(n)})
+		if n%30 == 0 {
 			h.add(0, kgo.Record{Key: []byte("good"), Timestamp: minute(n)})
 		}
 		if n == 600 {

@@ -67,7 +67,8 @@ func (r *Reader) Read(ctx context.Context, to int64, visit func(*kgo.Record, boo
 }
 
 func (r *Reader) each(batch record.Batch, visit func(*kgo.Record, bool) error) (err error) {
-	if r.bytes += len(batch); r.match == nil {
+	r.bytes += len(batch)
+	if r.match == nil {
 		if r.match, err = r.NewMatch(); err != nil {
 			return err
 		}

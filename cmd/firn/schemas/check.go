@@ -65,7 +65,8 @@ func checkCommand() *cobra.Command {
 		if err != nil {
 			return nil, fmt.Errorf("check the %s schema: %w", candidate.Type, advise(err))
 		}
-		if result.Messages = append([]string{}, result.Messages...); !result.Compatible {
+		result.Messages = append([]string{}, result.Messages...)
+		if !result.Compatible {
 			return result, fmt.Errorf("the schema is not compatible with %s", args[0])
 		}
 		return result, nil

@@ -125,7 +125,8 @@ func describe(ctx context.Context, client *schema.Client, rows []listed) (*listi
 	for i := range rows {
 		group.Go(func() error {
 			stored, err := fetch(ctx, client, rows[i])
-			if rows[i].version = versionOf(stored); errors.Is(err, schema.ErrNotFound) {
+			rows[i].version = versionOf(stored)
+			if errors.Is(err, schema.ErrNotFound) {
 				return nil
 			}
 			return err

@@ -54,7 +54,8 @@ func indexText(partitions []view.TierPartition) string {
 		sum.IndexedBytes, sum.PendingBytes = sum.IndexedBytes+p.Index.IndexedBytes, sum.PendingBytes+p.Index.PendingBytes
 		sum.UndecodableBytes += p.Index.UndecodableBytes
 		sum.ExemptBytes, sum.Fields = sum.ExemptBytes+p.Index.ExemptBytes, append(sum.Fields, p.Index.Fields...)
-		if sum.Bytes += p.Index.Bytes; !p.Index.Reported {
+		sum.Bytes += p.Index.Bytes
+		if !p.Index.Reported {
 			unreported++
 		}
 		if sum.Error == "" && p.Index.Error != "" {

@@ -79,7 +79,8 @@ func writeJSONPages(w io.Writer, pages iter.Seq2[*tierObjects, error]) error {
 		if err != nil {
 			return err
 		}
-		if head = page; len(page.Entries) == 0 {
+		head = page
+		if len(page.Entries) == 0 {
 			continue
 		}
 		var buffer bytes.Buffer

@@ -56,7 +56,8 @@ func compactionWarning(client *cli.Session, topic string, bounds cli.TopicOffset
 		if start == nil || end == nil {
 			continue
 		}
-		if sampled++; sampled > sampledPartitions {
+		sampled++
+		if sampled > sampledPartitions {
 			break
 		}
 		for _, offset := range []int64{*start, *end - 1} {

@@ -80,7 +80,8 @@ func (c Change) apply(configs []kmsg.DescribeConfigsResponseResourceConfig) (bef
 				before[name], synonyms = *configs[i].Value, c.remaining(&configs[i])
 			}
 		}
-		if after[name] = before[name]; c.touches(name) {
+		after[name] = before[name]
+		if c.touches(name) {
 			after[name] = c.resolve(name, synonyms)
 		}
 	}

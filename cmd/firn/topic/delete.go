@@ -75,7 +75,8 @@ func Delete(ctx context.Context, admin *kadm.Client, name string) error {
 		return err
 	}
 	response, found := responses[name]
-	if err = cli.KafkaError(response.Err, response.ErrMessage); !found {
+	err = cli.KafkaError(response.Err, response.ErrMessage)
+	if !found {
 		err = cli.ErrIncompleteResponse
 	}
 	if err != nil {

@@ -46,7 +46,8 @@ func probeBrokers(client *cli.Session, brokers []kmsg.MetadataResponseBroker) *b
 				states.silent = append(states.silent, broker.NodeID)
 				return
 			}
-			if states.responding = append(states.responding, broker.NodeID); age > 0 {
+			states.responding = append(states.responding, broker.NodeID)
+			if age > 0 {
 				states.stale[broker.NodeID] = age
 			}
 		})

@@ -58,7 +58,8 @@ func writeStorage(w io.Writer, s *topicStorage) {
 	if s.Cost > 0 {
 		fmt.Fprintf(w, "; %s a month", cli.Money(s.Cost, s.Currency))
 	}
-	if fmt.Fprintln(w); s.Oldest != -1 {
+	fmt.Fprintln(w)
+	if s.Oldest != -1 {
 		fmt.Fprintf(w, "timestamps: %s to %s\n", cli.TimeText(s.Oldest), cli.TimeText(s.Newest))
 	}
 }

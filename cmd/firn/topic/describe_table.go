@@ -51,7 +51,8 @@ func writeTable(w io.Writer, t *view.TopicTable) {
 	if t.Missed > 0 {
 		fmt.Fprintf(w, ", and missed %s", human.Count(int(t.Missed), "deleted offset"))
 	}
-	if fmt.Fprintln(w); t.Location != "" {
+	fmt.Fprintln(w)
+	if t.Location != "" {
 		fmt.Fprintf(w, "  location: %s\n", cli.Printable(t.Location))
 	}
 	if t.Reason != "" {

@@ -30,7 +30,8 @@ func (t *topicValues) add(name string, value *string, source kmsg.ConfigSource) 
 	if value == nil {
 		return
 	}
-	if t.values[name] = *value; source == kmsg.ConfigSourceDynamicTopicConfig {
+	t.values[name] = *value
+	if source == kmsg.ConfigSourceDynamicTopicConfig {
 		t.own = append(t.own, name)
 	}
 }
@@ -92,7 +93,8 @@ func (c Change) withoutEffect(configs []kmsg.DescribeConfigsResponseResourceConf
 	}
 	after := topicValues{values: maps.Clone(before.values), replicas: replicas}
 	for name, value := range c.Values {
-		if after.values[name] = c.resolve(name, synonyms[name]); value != nil {
+		after.values[name] = c.resolve(name, synonyms[name])
+		if value != nil {
 			after.own = append(after.own, name)
 		}
 	}

@@ -136,7 +136,8 @@ func (t *trimmed) plan(client *cli.Session, partitions []int32, kept records.Off
 				return fmt.Errorf("%w; --before also takes an offset", err)
 			}
 		}
-		if one.Status = "unchanged"; one.To > one.From {
+		one.Status = "unchanged"
+		if one.To > one.From {
 			one.Status = "would be trimmed"
 		}
 		t.Partitions = append(t.Partitions, one)
@@ -172,7 +173,8 @@ func (t *trimmed) run(client *cli.Session) error {
 		case errors.Is(err, kerr.RequestTimedOut):
 			err = cli.KafkaError(err, "the records may have been deleted: see `firn topic describe`")
 		}
-		if p.Status = "trimmed"; err != nil {
+		p.Status = "trimmed"
+		if err != nil {
 			p.Status, p.Error = "failed", err.Error()
 			failed = append(failed, fmt.Errorf("trim %s partition %d: %w", t.Topic, p.Partition, err))
 		}

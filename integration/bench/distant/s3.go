@@ -81,7 +81,8 @@ func (s *Server) object(r request) response {
 	case o == nil:
 		return failure(http.StatusNotFound, "NoSuchKey")
 	}
-	if r.reply.Set("Etag", `"`+o.etag+`"`); r.Header.Get("Range") == "" {
+	r.reply.Set("Etag", `"`+o.etag+`"`)
+	if r.Header.Get("Range") == "" {
 		r.reply.Set(uploadHeader, o.upload)
 		return response{status: http.StatusOK, body: o.parts}
 	}

@@ -129,7 +129,8 @@ func (c *scanner) advance(p *kmsg.FetchResponseTopicPartition) error {
 		}
 		wanted.FetchOffset, data = batch.NextOffset(), rest
 	}
-	if c.unfinished = slices.Delete(c.unfinished, at, at+1); wanted.FetchOffset < c.EndOffset {
+	c.unfinished = slices.Delete(c.unfinished, at, at+1)
+	if wanted.FetchOffset < c.EndOffset {
 		c.unfinished = append(c.unfinished, wanted)
 	}
 	return nil

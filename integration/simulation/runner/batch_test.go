@@ -123,7 +123,8 @@ func TestAReductionKeepsThePartsThatTheSameCheckNeeds(t *testing.T) {
 			}
 			return found
 		})
-		if expect(t, output, c.want); runs > 1+reductionRuns {
+		expect(t, output, c.want)
+		if runs > 1+reductionRuns {
 			t.Errorf("the reduction took %d runs", runs-1)
 		}
 	}
@@ -191,7 +192,8 @@ func TestABreakageCountsAsFoundOnlyIfItCausesTheFailureOfItsCheck(t *testing.T) 
 
 func TestExemptionsAreCountedOverAllSeeds(t *testing.T) {
 	output := runWith(t, "-seeds 3", func(j job) (found outcome) {
-		if found.Excused = map[string]int{"slow-reader": 1}; j.seed == 0 {
+		found.Excused = map[string]int{"slow-reader": 1}
+		if j.seed == 0 {
 			found.Excused["lost-record"] = 70
 		}
 		return found
@@ -203,7 +205,8 @@ func TestExemptionsAreCountedOverAllSeeds(t *testing.T) {
 func TestABreakageDrawsItsPartsInTheIntactRunToo(t *testing.T) {
 	var jobs []string
 	output := runWith(t, "-jobs 1 -with link-now -without kill -breakages link-promotes-early", func(j job) outcome {
-		if jobs = append(jobs, j.with+" "+j.without); j.breakage != "" {
+		jobs = append(jobs, j.with+" "+j.without)
+		if j.breakage != "" {
 			return findsIn(j.breakage)
 		}
 		return outcome{}

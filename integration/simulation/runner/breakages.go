@@ -124,7 +124,8 @@ func (b batch) findBreakages(rules []string) error {
 		b.breakage = rule
 		seeds, noticed := 0, false
 		err := b.each(b.runBroken, func(found outcome) bool {
-			switch seeds++; {
+			seeds++
+			switch {
 			case found.Failure == nil || noticed:
 			case wanted.isFoundBy(found.Failure):
 				noticed = true

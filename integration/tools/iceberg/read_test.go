@@ -112,7 +112,8 @@ func (s *site) expect(scan *table.Scan, columns string, want ...string) {
 		got = append(got, strings.Join(cells, " "))
 	}
 	slices.Sort(got)
-	if slices.Sort(want); !slices.Equal(got, want) {
+	slices.Sort(want)
+	if !slices.Equal(got, want) {
 		s.Errorf("%s: got %q, want %q", columns, got, want)
 	}
 }

@@ -58,7 +58,8 @@ func (p *printer) tree(n *node, namespace string) any {
 	if n.element != nil {
 		out.Set(elementKey(n.kind), p.tree(n.element, namespace))
 	}
-	if p.typeAttributes(out, n); len(out.Keys) == 1 {
+	p.typeAttributes(out, n)
+	if len(out.Keys) == 1 {
 		return n.kind
 	}
 	return out

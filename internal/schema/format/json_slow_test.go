@@ -30,7 +30,8 @@ func TestACompatibleReaderAcceptsTheWritersValues(t *testing.T) {
 			if Check(reader, writer, Rules{Backward: true}) != nil {
 				continue
 			}
-			if compatible++; accepted[w]&^accepted[r] != 0 {
+			compatible++
+			if accepted[w]&^accepted[r] != 0 {
 				t.Fatalf("%s is compatible with %s, but rejects some of its values", reader.Text(), writer.Text())
 			}
 		}

@@ -69,7 +69,8 @@ func textMemory(kind, text string) int64 {
 func countJSON(text []byte) (counts [256]int64, scope int64) {
 	isScope := false
 	for i := 0; i < len(text); i++ {
-		if counts[text[i]]++; text[i] != '"' {
+		counts[text[i]]++
+		if text[i] != '"' {
 			isScope = isScope && (text[i] == ':' || text[i] <= ' ')
 			continue
 		}
@@ -104,14 +105,17 @@ func protobufMemory(text []byte) int64 {
 	var tokens, word, longest, depth, deepest int64
 	for i := 0; i < len(text); i++ {
 		c := text[i]
-		if n[c]++; c == '_' || c == '.' || c >= '0' && c <= '9' || c|' ' >= 'a' && c|' ' <= 'z' {
-			if word++; word == 1 {
+		n[c]++
+		if c == '_' || c == '.' || c >= '0' && c <= '9' || c|' ' >= 'a' && c|' ' <= 'z' {
+			word++
+			if word == 1 {
 				tokens++
 			}
 			longest = max(longest, word)
 			continue
 		}
-		if word = 0; c > ' ' {
+		word = 0
+		if c > ' ' {
 			tokens++
 		}
 		switch c {

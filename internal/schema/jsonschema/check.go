@@ -64,7 +64,8 @@ func (c *checker) prove(key claim, proof func() *mismatch) *mismatch {
 		for _, withdrawn := range c.assumed[start:] {
 			delete(c.results, withdrawn)
 		}
-		if c.assumed = c.assumed[:start]; !full {
+		c.assumed = c.assumed[:start]
+		if !full {
 			c.results[key] = m
 		}
 	}

@@ -151,7 +151,8 @@ func (p *parser) resolve(r ref) (*node, error) {
 	in := r.in
 	location, fragment, err := in.locate(r.text)
 	if name, _, _ := strings.Cut(r.text, "#"); name != "" {
-		if in = p.named[name]; err == nil {
+		in = p.named[name]
+		if err == nil {
 			in = cmp.Or(p.resources[location.String()], in, p.named[strings.TrimPrefix(name, "./")])
 		}
 		// Treat a $ref to a metaschema as accepting every value.

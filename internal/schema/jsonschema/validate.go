@@ -201,7 +201,8 @@ func (v *validator) validateRules(r *rules, tree any, seen evaluated) *mismatch 
 	case nil, bool:
 		return nil
 	case string:
-		if v.Spend(len(value) / bytesPerStep); r.pattern != nil && !v.matches(r.pattern, value) {
+		v.Spend(len(value) / bytesPerStep)
+		if r.pattern != nil && !v.matches(r.pattern, value) {
 			return failure("the string does not match the pattern %q", r.pattern.text)
 		}
 		return r.checkCount(stringType, utf8.RuneCountInString(value))
@@ -271,7 +272,8 @@ func (v *validator) validateArray(r *rules, list []any, seen evaluated) *mismatc
 			seen.mark(i)
 		}
 		if r.uniqueItems {
-			if keys[v.keyOf(item)] = true; len(keys) <= i {
+			keys[v.keyOf(item)] = true
+			if len(keys) <= i {
 				return failure("the item is a duplicate, and the schema has uniqueItems").under(strconv.Itoa(i))
 			}
 		}

@@ -56,7 +56,8 @@ func AppendTime(dst []byte, kind Kind, count int64, unit time.Duration) []byte {
 // AppendDecimal appends the digits of a decimal whose unscaled value is a big-endian two's complement.
 func AppendDecimal(dst, unscaled []byte, scale int) []byte {
 	var n big.Int
-	if n.SetBytes(unscaled); len(unscaled) > 0 && int8(unscaled[0]) < 0 {
+	n.SetBytes(unscaled)
+	if len(unscaled) > 0 && int8(unscaled[0]) < 0 {
 		dst = append(dst, '-')
 		n.Sub(new(big.Int).Lsh(big.NewInt(1), uint(8*len(unscaled))), &n)
 	}

@@ -194,7 +194,8 @@ func (c *checker) compareOneofs(reader, writer protoreflect.MessageDescriptor, r
 		if !inWriter[oneof] {
 			code = "MULTIPLE_FIELDS_MOVED_TO_ONEOF"
 		}
-		if moved[oneof]++; inWriter[oneof] || moved[oneof] > 1 {
+		moved[oneof]++
+		if inWriter[oneof] || moved[oneof] > 1 {
 			c.add(field, "field %d shares the oneof %s with other fields only in %s; "+
 				"leave it where it was, or use a new field number (%s)", field.Number(), oneof, c.Reader, code)
 		}

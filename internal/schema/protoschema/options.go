@@ -137,7 +137,8 @@ func braces(content string) string { return strings.TrimSpace("{ "+content) + " 
 func optionName(option *rawOption) string {
 	parts := make([]string, len(option.Name))
 	for i, part := range option.Name {
-		if parts[i] = part.GetNamePart(); part.GetIsExtension() {
+		parts[i] = part.GetNamePart()
+		if part.GetIsExtension() {
 			parts[i] = "(" + parts[i] + ")"
 		}
 	}

@@ -32,7 +32,8 @@ func onlyTakesIndex(message protoreflect.MessageDescriptor) bool {
 func moveLast(messages []*messageProto, moves map[string]bool, keepIndexes bool) []*messageProto {
 	taken, lastKept := map[string]bool{}, -1
 	for i, message := range messages {
-		if taken[message.GetName()] = true; !moves[message.GetName()] && !message.GetOptions().GetMapEntry() {
+		taken[message.GetName()] = true
+		if !moves[message.GetName()] && !message.GetOptions().GetMapEntry() {
 			lastKept = i
 		}
 	}
@@ -43,7 +44,8 @@ func moveLast(messages []*messageProto, moves map[string]bool, keepIndexes bool)
 			kept = append(kept, message)
 			continue
 		}
-		if moved = append(moved, message); keepIndexes && i < lastKept {
+		moved = append(moved, message)
+		if keepIndexes && i < lastKept {
 			for taken[name] {
 				name += placeholderSuffix
 			}

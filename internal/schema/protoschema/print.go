@@ -45,7 +45,8 @@ func (p *printer) block(head string, body func()) {
 	p.depth++
 	body()
 	p.depth--
-	if p.gap = false; len(p.out) == start {
+	p.gap = false
+	if len(p.out) == start {
 		p.out = append(p.out[:start-1], "}\n"...)
 	} else {
 		p.line("}")

@@ -65,7 +65,8 @@ func (b *aliasBatch) flush(l *List) error {
 		return nil
 	}
 	forms, err := b.alias(b.keys)
-	if b.keys, b.bytes = nil, 0; len(l.aliases)+len(forms) > MaxEntries {
+	b.keys, b.bytes = nil, 0
+	if len(l.aliases)+len(forms) > MaxEntries {
 		return fmt.Errorf("the keys have more than %d forms in the topic's table: split the file", MaxEntries)
 	}
 	for _, form := range forms {

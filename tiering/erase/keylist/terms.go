@@ -148,7 +148,8 @@ func (l *List) Spellings() []schema.Spelling {
 func (c *content) note(s schema.Spelling) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if s.Rivals, s.Written = false, false; slices.Equal(s.Tagged, s.Path) {
+	s.Rivals, s.Written = false, false
+	if slices.Equal(s.Tagged, s.Path) {
 		s.Tagged = nil
 	}
 	at := slices.IndexFunc(c.Spellings, func(known schema.Spelling) bool {
@@ -269,7 +270,8 @@ func (m *Matcher) Match(value []byte, headers iter.Seq2[[]byte, []byte]) (*Match
 
 func (m *Matcher) see(v term.Value, isField bool) {
 	l := m.list
-	if m.match.HasTerm = true; !isField && l.content.mixed() {
+	m.match.HasTerm = true
+	if !isField && l.content.mixed() {
 		if !l.HasAlias(v.Bytes) {
 			return
 		}
@@ -318,7 +320,8 @@ func (m *Matcher) otherNames() (others []term.Term, _ error) {
 		}
 		for _, s := range spellings {
 			other := term.Term{Path: s.Path}
-			switch c.note(s); {
+			c.note(s)
+			switch {
 			case c.asksFor(s.Path):
 			case s.Rivals && !c.saved:
 				return nil, fmt.Errorf("%w: %s is also a name of the field %s. Name only that field, or both", ErrReusedName,

@@ -33,7 +33,8 @@ func TestURLMistakesAreExplained(t *testing.T) {
 		} {
 			m := newMock()
 			m.URL = location
-			if m.WantRejected(t, want); m.authorization != "" {
+			m.WantRejected(t, want)
+			if m.authorization != "" {
 				t.Errorf("%s has received credentials", location)
 			}
 		}
@@ -70,13 +71,15 @@ func TestUploadRestartsIfItsPartsAreDiscarded(t *testing.T) {
 	m := newMock()
 	store, requests, text := m.Open(t), 0, strings.Repeat("0123456789", 100_000)
 	m.Intercept = func(_ http.ResponseWriter, _ *http.Request, serve func()) bool {
-		if requests++; requests == 3 {
+		requests++
+		if requests == 3 {
 			clear(m.blocks)
 		}
 		serve()
 		return true
 	}
-	if objectstoretest.PutText(t, store, "key", text); objectstoretest.ReadText(t, store, "key") != text {
+	objectstoretest.PutText(t, store, "key", text)
+	if objectstoretest.ReadText(t, store, "key") != text {
 		t.Error("the object differs")
 	}
 }
@@ -259,7 +262,8 @@ func TestCredentialsComeFromTheCloudOfTheAccount(t *testing.T) {
 			serve()
 			return true
 		}
-		if m.Open(t); asked != c.want {
+		m.Open(t)
+		if asked != c.want {
 			t.Errorf("%+v: the token came from %s", c, asked)
 		}
 		if c.variable != "" {
@@ -275,7 +279,8 @@ func TestCredentialsMayEndInALineBreak(t *testing.T) {
 		t.Setenv("AZURE_STORAGE_ACCOUNT", "test\n")
 		t.Setenv("AZURE_STORAGE_"+name, value+"\r\n")
 		m := newMock()
-		if m.Open(t); strings.HasPrefix(m.authorization, "Bearer") {
+		m.Open(t)
+		if strings.HasPrefix(m.authorization, "Bearer") {
 			t.Errorf("%s was ignored", name)
 		}
 	}

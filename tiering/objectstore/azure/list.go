@@ -86,7 +86,8 @@ func (c *container) findNamespace(ctx context.Context, prefix string) (int32, er
 		return namespace, nil
 	}
 	err := remote.EachEntry(ctx, c.Client, prefix, c.pager(prefix, "", "", "10"), func(b blob) error {
-		if namespace = flatNamespace; b.ResourceType != "" {
+		namespace = flatNamespace
+		if b.ResourceType != "" {
 			namespace = hierarchicalNamespace
 		}
 		c.namespace.Store(namespace)

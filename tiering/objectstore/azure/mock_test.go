@@ -171,7 +171,8 @@ func (m *mock) list(w io.Writer, query url.Values) {
 			entry(g.Key, "<Snapshot>"+snapshotTime+"</Snapshot>", 1, g.ID, "file", g.Class)
 		}
 		if m.Versioned {
-			if fields = "<VersionId>" + g.ID + "</VersionId>"; g.Current {
+			fields = "<VersionId>" + g.ID + "</VersionId>"
+			if g.Current {
 				fields += "<IsCurrentVersion>true</IsCurrentVersion>"
 			}
 		}

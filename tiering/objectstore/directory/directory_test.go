@@ -139,7 +139,8 @@ func TestEachFileOperationOfADirectoryMayFail(t *testing.T) {
 func failOneOperation(t *testing.T, failing int) (failed string) {
 	mem, operation := vfs.NewMem(), -1000 // opening is not what is tested
 	bucket := openDirectory(t, vfs.NewFaulty(mem, func(op vfs.Op) error {
-		if operation++; operation != failing {
+		operation++
+		if operation != failing {
 			return nil
 		}
 		failed = op.String()

@@ -67,7 +67,8 @@ func TestDirectoryDoesNotTakeAnInterruptedOpeningForADeclaredLoss(t *testing.T) 
 			t.Fatal(err)
 		}
 		_, err := New(vfs.NewFaulty(mem, func(vfs.Op) error {
-			if operations++; operations >= failAt {
+			operations++
+			if operations >= failAt {
 				return errors.New("no space left")
 			}
 			return nil
@@ -75,7 +76,8 @@ func TestDirectoryDoesNotTakeAnInterruptedOpeningForADeclaredLoss(t *testing.T) 
 		done = err == nil || operations < failAt
 		for name, left := range map[string]*vfs.Mem{"kill": mem.KillClone(), "power loss": mem.CrashCloneStrict()} {
 			d, _ := reopenDirectory(left, "bucket")
-			if objectstoretest.PutText(t, d, "a", "text"); (backend{Directory: d}).Replaced() {
+			objectstoretest.PutText(t, d, "a", "text")
+			if (backend{Directory: d}).Replaced() {
 				t.Errorf("a %s at operation %d declares the objects lost", name, failAt)
 			}
 		}

@@ -33,7 +33,8 @@ func TestURLMistakesAreExplained(t *testing.T) {
 		} {
 			m := newMock()
 			m.URL = location
-			if m.WantRejected(t, want); m.authorization != "" {
+			m.WantRejected(t, want)
+			if m.authorization != "" {
 				t.Errorf("%s has received credentials", location)
 			}
 		}
@@ -70,13 +71,15 @@ func TestUploadRestartsIfItsPartsAreDiscarded(t *testing.T) {
 	m := newMock()
 	store, requests, text := m.Open(t), 0, strings.Repeat("0123456789", 100_000)
 	m.Intercept = func(_ http.ResponseWriter, _ *http.Request, serve func()) bool {
-		if requests++; requests == 3 {
+		requests++
+		if requests == 3 {
 			clear(m.sessions)
 		}
 		serve()
 		return true
 	}
-	if objectstoretest.PutText(t, store, "key", text); objectstoretest.ReadText(t, store, "key") != text {
+	objectstoretest.PutText(t, store, "key", text)
+	if objectstoretest.ReadText(t, store, "key") != text {
 		t.Error("the object differs")
 	}
 }
@@ -137,7 +140,8 @@ func TestLifecycleRulesThatDeleteCurrentObjectsAreReported(t *testing.T) {
 	} {
 		m := newMock()
 		m.rules = `{"action":{"type":"SetStorageClass"}},{"action":{"type":"Delete"},"condition":{` + condition + `}}`
-		if m.Open(t); strings.Contains(m.Log.String(), "DATA WILL BE LOST") != want {
+		m.Open(t)
+		if strings.Contains(m.Log.String(), "DATA WILL BE LOST") != want {
 			t.Errorf("%s logged:\n%s", condition, &m.Log)
 		}
 	}
@@ -195,7 +199,8 @@ func TestLifecycleRulesForACustomTimeAreNotReported(t *testing.T) {
 	for _, condition := range []string{`"daysSinceCustomTime":1`, `"customTimeBefore":"2026-01-01"`} {
 		m := newMock()
 		m.rules = `{"action":{"type":"Delete"},"condition":{` + condition + `}}`
-		if m.Open(t); strings.Contains(m.Log.String(), "DATA WILL BE LOST") {
+		m.Open(t)
+		if strings.Contains(m.Log.String(), "DATA WILL BE LOST") {
 			t.Errorf("%s logged:\n%s", condition, &m.Log)
 		}
 	}

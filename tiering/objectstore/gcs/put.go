@@ -138,7 +138,8 @@ func (f framed) ReadAt(p []byte, position int64) (n int, err error) {
 		if f.sent != nil {
 			f.sent(int64(got))
 		}
-		if n, at = n+got, at+int64(got); got < want {
+		n, at = n+got, at+int64(got)
+		if got < want {
 			return n, err
 		}
 	}
@@ -208,7 +209,8 @@ func (u *upload) advance(ctx context.Context) error {
 		if failed {
 			err = u.send(ctx, 0)
 		}
-		if failed = true; err == nil && !u.done {
+		failed = true
+		if err == nil && !u.done {
 			err = u.send(ctx, min(u.chunkBytes, u.size-u.stored))
 		}
 		if isSessionLost(err) {

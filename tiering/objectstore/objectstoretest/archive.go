@@ -108,7 +108,8 @@ func (a *Archive) TakeUsage() (usage ArchiveUsage) {
 // RoundTrip implements http.RoundTripper.
 func (a *Archive) RoundTrip(r *http.Request) (*http.Response, error) {
 	w := httptest.NewRecorder()
-	if a.ServeHTTP(w, r); r.Context().Err() != nil {
+	a.ServeHTTP(w, r)
+	if r.Context().Err() != nil {
 		return nil, r.Context().Err()
 	}
 	response := w.Result()

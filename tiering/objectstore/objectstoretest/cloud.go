@@ -77,7 +77,8 @@ func (c *Cloud) RoundTrip(r *http.Request) (_ *http.Response, err error) {
 
 // IssueToken responds with an OAuth token that is valid for an hour.
 func (c *Cloud) IssueToken(w http.ResponseWriter) {
-	if c.serial++; c.tokens == nil {
+	c.serial++
+	if c.tokens == nil {
 		c.tokens = map[string]time.Time{}
 	}
 	c.tokens[fmt.Sprint("Bearer token", c.serial)] = time.Now().Add(time.Hour)
@@ -107,7 +108,8 @@ func (c *Cloud) Find(key, id string) *Generation {
 
 // Add stores g, with a new ID, as the current generation of its key.
 func (c *Cloud) Add(g Generation) {
-	if c.serial++; c.objects == nil {
+	c.serial++
+	if c.objects == nil {
 		c.objects = map[string][]*Generation{}
 	}
 	c.Remove(g.Key, "")

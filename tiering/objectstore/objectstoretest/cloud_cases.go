@@ -62,7 +62,8 @@ func throttling(t *testing.T, c *Cloud) {
 	store, requests := c.Open(t), 0
 	for _, status := range []int{http.StatusTooManyRequests, http.StatusServiceUnavailable} {
 		c.Intercept = func(w http.ResponseWriter, _ *http.Request, serve func()) bool {
-			if requests++; requests%4 == 0 {
+			requests++
+			if requests%4 == 0 {
 				w.WriteHeader(status)
 			} else {
 				serve()
@@ -166,7 +167,8 @@ func truncatedRead(t *testing.T, c *Cloud) {
 	store := c.Open(t)
 	PutText(t, store, "key", "0123456789")
 	c.Intercept = func(w http.ResponseWriter, r *http.Request, serve func()) bool {
-		if serve(); r.Header.Get("Range") != "" {
+		serve()
+		if r.Header.Get("Range") != "" {
 			w.(*httptest.ResponseRecorder).Body.Truncate(2)
 		}
 		return true
@@ -191,7 +193,8 @@ func unsendableToken(t *testing.T, c *Cloud) {
 func RunColdDefault(t *testing.T, c *Cloud, standard, cold string) {
 	const day = 24 * time.Hour
 	c.DefaultClass, c.HidesSettings = standard, true
-	if c.Open(t); strings.Contains(c.Log.String(), "default storage class") {
+	c.Open(t)
+	if strings.Contains(c.Log.String(), "default storage class") {
 		t.Errorf("with the default %s:\n%s", standard, &c.Log)
 	}
 	c.DefaultClass = cold
@@ -222,7 +225,8 @@ func RunColdDefault(t *testing.T, c *Cloud, standard, cold string) {
 		}
 	}
 	_, err = store.PutIfAbsent(t.Context(), "claim", []byte("x"))
-	if must(t, err); c.Find("p/claim", "").Class != standard {
+	must(t, err)
+	if c.Find("p/claim", "").Class != standard {
 		t.Errorf("a conditional write has the class %s", c.Find("p/claim", "").Class)
 	}
 }

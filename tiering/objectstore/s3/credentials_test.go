@@ -145,7 +145,8 @@ func TestCredentialsWithALineBreakStopANewStoreWithTheCause(t *testing.T) {
 		"AWS_SECRET_ACCESS_KEY": "the secret key starts or ends with a line break", "AWS_REGION": `the region "a\n" contains a line break`,
 	} {
 		eachScheme(t, func(t *testing.T, location string, network *standIn) {
-			if t.Setenv(variable, "topsecret\n"); variable == "AWS_REGION" {
+			t.Setenv(variable, "topsecret\n")
+			if variable == "AWS_REGION" {
 				t.Setenv(variable, "a\n")
 			}
 			network.intercept = func(*http.Request, []byte) *http.Response { return rejection(403, "SignatureDoesNotMatch", "no") }

@@ -56,7 +56,8 @@ func TestReadsAreRetriedUntilAProxyHasItsRouteAgain(t *testing.T) {
 			store, failures := newStandIn(t), 0
 			store.objects["key"] = []byte("text")
 			store.intercept = func(*http.Request, []byte) *http.Response {
-				if failures--; failures >= 0 {
+				failures--
+				if failures >= 0 {
 					return answer(http.StatusNotFound, "")
 				}
 				return nil

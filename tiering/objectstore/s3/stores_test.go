@@ -53,7 +53,8 @@ func TestSeveralKeysAreDeletedInTheWayThatTheStoreTakes(t *testing.T) {
 					}
 				}
 				got := slices.DeleteFunc(store.took(), func(request string) bool { return strings.HasPrefix(request, "PUT") })
-				if slices.Sort(got); !slices.Equal(got, test.want) {
+				slices.Sort(got)
+				if !slices.Equal(got, test.want) {
 					t.Errorf("asked %q, want %q", got, test.want)
 				}
 			})

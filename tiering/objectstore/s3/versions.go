@@ -24,7 +24,8 @@ func (s *S3) ListVersions(ctx context.Context, prefix string, visit func(objects
 	defer watch.Stop()
 	var visitErr error
 	see := func(version objectstore.Version, current bool) bool {
-		if watch.Touch(); !current && strings.HasPrefix(version.Key, prefix) && objectstore.CheckKey(version.Key) == nil {
+		watch.Touch()
+		if !current && strings.HasPrefix(version.Key, prefix) && objectstore.CheckKey(version.Key) == nil {
 			visitErr = visit(version)
 		}
 		return visitErr == nil
@@ -119,7 +120,8 @@ func (s *S3) listVersions(
 			return fmt.Errorf("a truncated listing has no new marker: %w", objectstore.ErrMisbehaves)
 		}
 		query.Set(keyName, key)
-		if query.Del(idName); id != "" {
+		query.Del(idName)
+		if id != "" {
 			query.Set(idName, id)
 		}
 	}

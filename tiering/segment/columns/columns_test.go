@@ -273,7 +273,8 @@ func FuzzJoin(f *testing.F) {
 		f.Add(joined, uint16(len(log)))
 	}
 	f.Fuzz(func(t *testing.T, parts []byte, size uint16) {
-		if _ = p.Join(make([]byte, size), parts); cap(p.out)+cap(p.Joiner.records)+cap(p.dictionary) > 8*MaxBytes {
+		_ = p.Join(make([]byte, size), parts)
+		if cap(p.out)+cap(p.Joiner.records)+cap(p.dictionary) > 8*MaxBytes {
 			t.Error("the memory is not bounded")
 		}
 	})

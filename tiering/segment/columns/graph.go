@@ -67,7 +67,8 @@ func (g *graph) child(parent *place, name []byte) *place {
 	if child := parent.children[string(name)]; child != nil {
 		return child
 	}
-	if g.places++; g.places > maxPlaces {
+	g.places++
+	if g.places > maxPlaces {
 		return parent
 	}
 	if parent.children == nil {

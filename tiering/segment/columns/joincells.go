@@ -43,7 +43,8 @@ func (n *numbers) next() (_ int64, found bool) {
 	for at, shift := n.at, 0; at < len(n.planes); at, shift = at+n.count, shift+8 {
 		stored |= uint64(n.planes[at]) << (shift & 63)
 	}
-	if n.at++; !n.delta {
+	n.at++
+	if !n.delta {
 		return n.base + int64(stored), true
 	}
 	n.base += unzigzag(stored)
@@ -74,7 +75,8 @@ func (j *Joiner) appendCell(out []byte, c *cells) []byte {
 		entry := c.entries[index-1]
 		return append(out, j.dictionary[entry.start:entry.end]...)
 	}
-	if j.entries++; !found || index != 0 || j.entries > maxEntries {
+	j.entries++
+	if !found || index != 0 || j.entries > maxEntries {
 		j.failed = true
 		return out
 	}

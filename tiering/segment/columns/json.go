@@ -28,7 +28,8 @@ func (g *graph) lex(from *column, text []byte) (size int, to *column, found bool
 			to = g.column(at, classBare)
 			return size, to, to != nil
 		}
-		switch size++; b {
+		size++
+		switch b {
 		case '{':
 			at = g.child(at, nil)
 		case '}':

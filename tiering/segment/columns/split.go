@@ -58,7 +58,8 @@ func (s *Splitter) Split(chunk []byte, whole bool) (parts [][]byte, size int) {
 	for at := 0; at < len(chunk) && s.effort > 0; {
 		s.worked(1)
 		found, split := s.item(chunk[done:at], chunk[at:])
-		if at += max(found, 1); split {
+		at += max(found, 1)
+		if split {
 			done = at
 		}
 	}
@@ -114,7 +115,8 @@ func (s *Splitter) worked(size int) {
 func (s *Splitter) item(opaque, data []byte) (size int, split bool) {
 	if isHeader(data) {
 		if batch, _, err := record.Next(data); err == nil {
-			if s.effort -= len(batch); batch.VerifyCRC() == nil {
+			s.effort -= len(batch)
+			if batch.VerifyCRC() == nil {
 				return len(batch), s.addBatch(opaque, batch)
 			}
 		}
@@ -190,7 +192,8 @@ func (s *Splitter) decompress(batch record.Batch) (records []byte, _ greedy.Styl
 	default:
 		return nil, 0, false
 	}
-	if s.strangers++; s.strangers > maxStrangers && s.strangers%maxStrangers != 0 {
+	s.strangers++
+	if s.strangers > maxStrangers && s.strangers%maxStrangers != 0 {
 		return nil, 0, false
 	}
 	s.iterator.MaxDecompressed = int64(max(s.room(), 1))
@@ -270,7 +273,8 @@ func (s *Splitter) addRecords(data []byte) (offsetDelta, maxTimestampDelta int64
 	s.records = append(s.records, data...)
 	add := func(root int, at *place) (text []byte) {
 		next := texts[0]
-		if texts = texts[1:]; next == null {
+		texts = texts[1:]
+		if next == null {
 			s.graph.addNull(root)
 			return nil
 		}

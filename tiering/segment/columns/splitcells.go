@@ -56,7 +56,8 @@ func (w *cellWriter) write(out *layout, cells []span) {
 		if !isTyped {
 			stored = w.text(entries)
 		}
-		if indexed.add(stored); !found || indexed.cost < best.cost {
+		indexed.add(stored)
+		if !found || indexed.cost < best.cost {
 			best, w.entries = indexed, w.entries+len(entries)
 		}
 	} else if !found {
@@ -244,7 +245,8 @@ func cheapest(values []int64) encoded {
 
 // planes stores values as type numbers reads them.
 func planes(values []int64, delta bool) (out encoded) {
-	if out.number(len(values)); len(values) == 0 {
+	out.number(len(values))
+	if len(values) == 0 {
 		return out
 	}
 	base, flag := slices.Min(values), 0
@@ -253,7 +255,8 @@ func planes(values []int64, delta bool) (out encoded) {
 	}
 	stored, all, previous := make([]uint64, len(values)), uint64(1), base
 	for i, value := range values {
-		if stored[i] = uint64(value - base); delta {
+		stored[i] = uint64(value - base)
+		if delta {
 			stored[i], previous = zigzag(value-previous), value
 		}
 		all |= stored[i]

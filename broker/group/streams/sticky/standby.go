@@ -19,7 +19,8 @@ type process struct {
 func (p *process) measure() {
 	p.lightest, p.load = p.threads[0], 0
 	for _, t := range p.threads {
-		if p.load += t.load; t.load < p.lightest.load {
+		p.load += t.load
+		if t.load < p.lightest.load {
 			p.lightest = t
 		}
 	}

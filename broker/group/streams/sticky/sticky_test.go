@@ -89,11 +89,13 @@ func checkAssignment(t *rapid.T, subtopologies []Subtopology, members []Member, 
 		}
 		had := 0
 		for _, task := range m.Previous.Active {
-			if had += actives[task]; slices.Contains(got[m.ID].Active, task) {
+			had += actives[task]
+			if slices.Contains(got[m.ID].Active, task) {
 				kept++
 			}
 		}
-		if keepable += min(had, each); had > each {
+		keepable += min(had, each)
+		if had > each {
 			above++
 		}
 		for _, task := range got[m.ID].Standby {

@@ -62,7 +62,8 @@ func (p permitted) locate(ctx context.Context, found *iceberg.Table, writes bool
 		located.Found.Location, located.Found.UUID = withoutPassword(found.Location), found.UUID
 		located.Found.ReusesOffsets = export.ReusesOffsets(found)
 	}
-	if located.Found.Catalog = p.URI; p.URI == "" {
+	located.Found.Catalog = p.URI
+	if p.URI == "" {
 		located.Found.Warehouse = job.Config.Warehouse
 	} else if p.Warehouse != "" {
 		located.Found.Catalog += "?warehouse=" + withoutPassword(p.Warehouse)

@@ -40,7 +40,8 @@ func (r *run) erase(ctx context.Context, request export.Request, order *tables.E
 		return err
 	}
 	list, err := keylist.Load(ctx, bucket, order.KeyList)
-	if _ = closeBucket(); err != nil { // nothing was written, so a close error does not matter
+	_ = closeBucket()
+	if err != nil { // nothing was written, so a close error does not matter
 		return err
 	}
 	var unreached []string

@@ -101,7 +101,8 @@ func (c *relay) exchange(request []byte) ([]byte, error) {
 	if kind == nil {
 		return nil, kafka.InvalidRequest
 	}
-	if kind.SetVersion(version); kind.IsFlexible() {
+	kind.SetVersion(version)
+	if kind.IsFlexible() {
 		kmsg.SkipTags(&header)
 	}
 	response, err := c.node.Call(c.ctx, tables.KafkaCall,

@@ -67,7 +67,8 @@ func (r *run) Complete(ctx context.Context, last *export.Plan, request *export.R
 	}
 	// Pin the objects that this run will read. That also releases any pin left by a killed process.
 	pin, err := tables.PinCall.Call(ctx, r.node, tables.PinRequest{Job: r.job.ID, From: from})
-	if r.detour(errors.Join(err, r.use(ctx, pin))); last == nil || last.Number == 0 {
+	r.detour(errors.Join(err, r.use(ctx, pin)))
+	if last == nil || last.Number == 0 {
 		return r.admitBackfill(offsets)
 	}
 	return nil
@@ -96,7 +97,8 @@ func (r *run) Resume(ctx context.Context, plan *export.Plan) error {
 	if _, err := r.export.Work().Pin(ctx, plan, &pin); err != nil {
 		return err
 	}
-	if r.detour(r.use(ctx, pin)); plan.Number == 1 {
+	r.detour(r.use(ctx, pin))
+	if plan.Number == 1 {
 		return r.admitBackfill(countOffsets(plan.Ranges()))
 	}
 	return nil
@@ -105,7 +107,8 @@ func (r *run) Resume(ctx context.Context, plan *export.Plan) error {
 // use makes the run read a pin's objects directly from the bucket. Without a pin, it reads through the brokers.
 func (r *run) use(ctx context.Context, document json.RawMessage) error {
 	r.closeBucket()
-	if r.pin = nil; len(document) == 0 || string(document) == "null" {
+	r.pin = nil
+	if len(document) == 0 || string(document) == "null" {
 		return nil
 	}
 	var pin view.Pin
@@ -130,7 +133,8 @@ func (r *run) use(ctx context.Context, document json.RawMessage) error {
 }
 
 func (r *run) closeBucket() {
-	if r.source.Use(nil, nil); r.closer != nil {
+	r.source.Use(nil, nil)
+	if r.closer != nil {
 		_ = r.closer() // nothing was written, so the error does not matter
 		r.closer = nil
 	}
