@@ -47,19 +47,33 @@ type readAhead struct {
 
 func (a *readAhead) isSequential() bool { return a.continues || a.window > 0 }
 
-// adapt resizes the read-ahead window when a stream enters a new chunk.
+// adapt resizes the read-ahead window when a stream enters a new chunk. The window stays between step, which is the
+// size of a chunk, and most. It grows quickly while the consumer waits for downloads, and shrinks slowly while
+// downloaded chunks wait for the consumer.
+//
+// For example, with chunks of 4 MiB and a limit of 128 MiB, the window opens at 4 MiB. A consumer that has to wait
+// before each of the next three chunks grows it to 16, 64 and 128 MiB. If the last of these downloads took less than
+// 250 ms, the next 64 chunks are downloaded in halves, because the window cannot grow further. If the consumer then
+// slows down, each chunk that it enters more than 500 ms after its arrival shrinks the window: to 124 MiB, 120 MiB and
+// so on. If it instead waits for downloads that take more than 1.5 s, the network is saturated, and the window moves
+// towards 16 MiB: from 128 to 64, 32 and 16 MiB, or from 4 to 8 and 16 MiB.
 func (a *readAhead) adapt(entered *chunk, now time.Time, step, most int64) {
 	a.halves = max(a.halves-1, 0)
-	switch took := entered.arrived.Sub(entered.started); {
-	case a.window == 0:
-	case a.missed && took > congestedAfter:
+	took := entered.arrived.Sub(entered.started)
+	congested := took > congestedAfter
+	arrivedEarly := now.Sub(entered.arrived) > unusedAfter
+	switch {
+	case a.window == 0: // the window opens at step
+	case a.missed && congested:
 		a.window = max(a.window/2, min(2*a.window, congestedWindow))
 	case a.missed:
 		a.window *= windowGrowth
-		if a.window >= most && most >= halvesFromWindow && took < halvesBelow {
+		atLimit := a.window >= most
+		halvesHelp := most >= halvesFromWindow && took < halvesBelow
+		if atLimit && halvesHelp {
 			a.halves = halvesFor
 		}
-	case now.Sub(entered.arrived) > unusedAfter:
+	case arrivedEarly:
 		a.window -= step
 	}
 	a.window, a.reached = min(max(a.window, step), most), entered.id
@@ -83,7 +97,13 @@ func (c *chunks) planAhead(s *stream, last *chunk, now time.Time) (p aheadPlan) 
 	if limit < 0 {
 		limit = maxWindow
 	}
-	if limit == 0 || s.reached == last.id || !sequential && (s.ticket == 0 || s.remainder == nil) {
+	disabled := limit == 0
+	alreadyPlanned := s.reached == last.id
+	// A stream that keeps its place in the download queue and holds a remainder chunk requests its next batch even after
+	// its first read, before the remainder is evicted.
+	continuesTurn := s.ticket != 0 && s.remainder != nil
+	wantsMore := sequential || continuesTurn
+	if disabled || alreadyPlanned || !wantsMore {
 		return p
 	}
 	p = aheadPlan{next: s.next, position: last.end(), chunkBytes: maxChunkBytes}
@@ -102,14 +122,22 @@ func (c *chunks) planAhead(s *stream, last *chunk, now time.Time) (p aheadPlan) 
 // windowOf lists the ranges to read ahead, across segment boundaries, followed by the segment tails to prefetch. It
 // stops at a manifest object that is not loaded, because waiting could make it fall behind the consumer. The next
 // window continues from there.
+//
+// For example, take a window of 16 MiB that starts 6 MiB before the end of a segment, with segments of 20 MiB. It
+// covers those 6 MiB and the first 10 MiB of the next segment. Tails are prefetched for the segments that start less
+// than 32 MiB (tailWindows) beyond the window. These are the two that start 10 and 30 MiB beyond it, and they get empty
+// ranges.
 func windowOf(ctx context.Context, tree *manifest.Tree, p aheadPlan) (window []extent) {
 	in := p.next.remoteSegment
 	rest := in.entry.DataBytes - p.position
 	if size := min(rest, p.bytes); size > 0 {
 		window = append(window, extent{in, p.position, size})
 	}
-	left := p.bytes - rest
-	if left+tailWindows*p.bytes <= 0 || in.entry.EndOffset >= tree.End {
+	left := p.bytes - rest // negative once the window has ended
+	tailDistance := tailWindows * p.bytes
+	reachesNextSegment := left+tailDistance > 0
+	isLastSegment := in.entry.EndOffset >= tree.End
+	if !reachesNextSegment || isLastSegment {
 		return window
 	}
 	for entry, err := range segmentsInMemory(ctx, tree, in.entry.EndOffset, math.MaxInt64) {
@@ -119,7 +147,8 @@ func windowOf(ctx context.Context, tree *manifest.Tree, p aheadPlan) (window []e
 		if left > 0 || !isSmall(entry) {
 			window = append(window, extent{segmentOf(tree, entry), 0, min(max(left, 0), entry.DataBytes)})
 		}
-		if left -= max(entry.DataBytes, p.chunkBytes/objectsPerChunk); left+tailWindows*p.bytes <= 0 {
+		left -= max(entry.DataBytes, p.chunkBytes/objectsPerChunk)
+		if left+tailDistance <= 0 {
 			break
 		}
 	}

@@ -51,6 +51,11 @@ func (c *chunks) crowdsOutLookUps(p plan) bool {
 }
 
 // victim returns the chunk to evict to free memory for p, or nil if none may be evicted. The caller must hold mu.
+//
+// It first takes chunks that are unlikely to be missed: yielding chunks, and then the remainder chunks and segment
+// tails of streams that have been silent for longer than maxSilence. Any other eviction makes an active stream download
+// its chunk again. A read within its share never causes that. An urgent read does so only if no download is running,
+// and either it has waited longer than starvedAfter or no consumer can free memory by taking its records.
 func (c *chunks) victim(next candidate, p plan, now time.Time) *chunk {
 	other := func(k *chunk) bool { return !slices.Contains(p.present, k) }
 	if next.priority != lookingUp && c.crowdsOutLookUps(p) {
@@ -70,7 +75,13 @@ func (c *chunks) victim(next candidate, p plan, now time.Time) *chunk {
 		(c.running.Len() > 0 || now.Sub(next.waitingSince()) <= starvedAfter && c.mayDrain(p)) {
 		return nil
 	}
-	return cmp.Or(c.needed.first(other), c.remainders.first(other), c.tails.first(other))
+	if k := c.needed.first(other); k != nil {
+		return k
+	}
+	if k := c.remainders.first(other); k != nil {
+		return k
+	}
+	return c.tails.first(other)
 }
 
 // mayDrain reports whether memory can become free without a download, because some consumer can take its records. The
@@ -156,7 +167,10 @@ func (c *chunks) displaceForgotten() {
 func (c *chunks) excess() (old *chunk) {
 	notNewest := func(k *chunk) bool { return k.place.Next() != nil }
 	if c.remainders.bytes+c.tails.bytes > restingBytes(c.limit) {
-		old = cmp.Or(c.remainders.first(notNewest), c.tails.first(notNewest))
+		old = c.remainders.first(notNewest)
+		if old == nil {
+			old = c.tails.first(notNewest)
+		}
 	}
 	if old == nil && c.idleTails.bytes > c.limit/idleTailShare {
 		old = c.idleTails.first(notNewest)
