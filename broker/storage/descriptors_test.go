@@ -55,8 +55,11 @@ func TestWhatIsLackingForAWhileTakesNothingOffline(t *testing.T) {
 					batch := batchOf(3, int64(1000+10*i))
 					if _, err := tryAppend(l, batch, 1, int64(1000+i)); err == nil {
 						want = append(want, batch...)
-					} else if rejected++; kafka.CodeOf(err) != kafka.KafkaStorageError {
-						t.Fatal(err)
+					} else {
+						rejected++
+						if kafka.CodeOf(err) != kafka.KafkaStorageError {
+							t.Fatal(err)
+						}
 					}
 					if i%20 == 19 && len(l.Segments()) > 2 {
 						_, err := rewriteKeeping(t, l, 2, func(record.Batch) bool { return true })

@@ -203,7 +203,10 @@ func (p path) ifSet(e *Evaluator) path {
 func (e *Evaluator) find(n *node) []byte {
 	if n.parent == nil {
 		e.load(n.root)
-	} else if e.find(n.parent); n.parent.scanned != e.number {
+		return n.raw
+	}
+	e.find(n.parent)
+	if n.parent.scanned != e.number {
 		e.scan(n.parent)
 	}
 	return n.raw

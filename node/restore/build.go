@@ -135,8 +135,11 @@ func (r *restoration) fitPlan(b *base.Base) {
 	}
 	if r.options.ReuseOffsets || breakage.RestoreReusesOffsets {
 		r.reuse = ReuseRequested
-	} else if r.plan.SetCeilings(); r.options.OffsetGap > 0 {
-		r.plan.LimitGaps(r.options.OffsetGap)
+	} else {
+		r.plan.SetCeilings()
+		if r.options.OffsetGap > 0 {
+			r.plan.LimitGaps(r.options.OffsetGap)
+		}
 	}
 	if names := keepPaused(r.plan); len(names) > 0 {
 		r.files.Logger.Warn("restoring topics with unlimited retention: "+keptPausedText, "topics", names)

@@ -99,8 +99,11 @@ func (r *Rows) fromCount(count int64, unit time.Duration, n *node) (bits uint64,
 		if micros, finer = count/int64(time.Microsecond), count%int64(time.Microsecond); finer < 0 {
 			micros--
 		}
-	} else if micros *= unit.Microseconds(); math.Abs(float64(count)*float64(unit.Microseconds())) > 2*endMicros {
-		return 0, false // far out of range; the multiplication may have overflowed
+	} else {
+		if math.Abs(float64(count)*float64(unit.Microseconds())) > 2*endMicros {
+			return 0, false // far out of range; the multiplication could overflow
+		}
+		micros *= unit.Microseconds()
 	}
 	if micros < firstMicros || micros >= endMicros || n.kind == TimeOfDay && uint64(micros) >= microsPerDay {
 		return 0, false

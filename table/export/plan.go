@@ -85,7 +85,10 @@ func (p *Plan) Lost() []Range {
 func (p *Plan) setLost(ranges []Range) {
 	if p.Table != nil {
 		p.Table.Diverged = ranges
-	} else if p.Diverged = ranges; len(ranges) > 0 {
+		return
+	}
+	p.Diverged = ranges
+	if len(ranges) > 0 {
 		p.Generation++
 		p.Version = p.neededVersion()
 	}

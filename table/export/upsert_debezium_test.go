@@ -115,7 +115,10 @@ func TestALargeValueThatCompactionMayHaveOutdatedIsCounted(t *testing.T) {
 		if name == "marker" {
 			w.batch(0, record.BuilderOptions{ProducerID: 1, Transactional: true}, func(b *record.Builder) { b.Append(0, []byte("l"), nil) })
 			w.logs[0].end++
-		} else if w.put(0, "k", note("second")); name == "resumed" {
+		} else {
+			w.put(0, "k", note("second"))
+		}
+		if name == "resumed" {
 			w.dieAfterPlanning()
 		}
 		w.put(0, "k", note("__debezium_unavailable_value"))

@@ -162,8 +162,11 @@ func (s *Slot) Release() {
 	if s.place == nil {
 		f.inFlight--
 		l.inFlight--
-	} else if f.queue.Remove(s.place); f.queue.Len() == 0 {
-		l.waiting = slices.DeleteFunc(l.waiting, func(other *flow) bool { return other == f })
+	} else {
+		f.queue.Remove(s.place)
+		if f.queue.Len() == 0 {
+			l.waiting = slices.DeleteFunc(l.waiting, func(other *flow) bool { return other == f })
+		}
 	}
 	if f.inFlight == 0 && f.queue.Len() == 0 {
 		delete(l.flows, f.key)

@@ -240,7 +240,9 @@ func (b *builder) parseTypes(value any) bool {
 		i := slices.Index(typeNames(), name)
 		if i < 0 {
 			return false
-		} else if types |= 1 << i; name == "number" {
+		}
+		types |= 1 << i
+		if name == "number" {
 			types |= integerType
 		}
 	}

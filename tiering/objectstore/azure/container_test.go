@@ -103,9 +103,13 @@ func TestCredentialsComeFromTheVariablesOfTheAccount(t *testing.T) {
 			t.Setenv("AZURE_STORAGE_"+name, value)
 		}
 		synctest.Test(t, func(t *testing.T) {
-			if m := newMock(); c.rejected != "" {
+			m := newMock()
+			if c.rejected != "" {
 				m.WantRejected(t, c.rejected)
-			} else if m.Open(t); !strings.HasPrefix(m.authorization, c.sent) {
+				return
+			}
+			m.Open(t)
+			if !strings.HasPrefix(m.authorization, c.sent) {
 				t.Errorf("%s: sent %s", c.variables, m.authorization)
 			}
 		})
