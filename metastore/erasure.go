@@ -202,7 +202,10 @@ func (t *transition) erasureProgress(cmd command.ErasureProgress) error {
 	}
 	tp := kafka.TopicIDPartition{ID: e.TopicID, Partition: cmd.Partition}
 	partition, err := t.leads(tp, cmd.LeaderEpoch)
-	if err = cmp.Or(err, checkCovered(e, tp)); err == nil {
+	if err == nil {
+		err = checkCovered(e, tp)
+	}
+	if err == nil {
 		leader := e.Node(partition.Leader)
 		leader.Cause, leader.Blocked = "", false
 		setNode(e, leader)

@@ -48,7 +48,10 @@ func (t *transition) checkLinkChange(cmd command.ChangeLink) error {
 		case kafka.IsInternalTopic(topic.Name):
 			return fmt.Errorf("topic %q cannot be linked: %w", topic.Name, kafka.InvalidRequest)
 		}
-		if err := cmp.Or(t.image.Check(topic, image.SetLink), checkLinkEpochs(change.Epochs...)); err != nil {
+		if err := t.image.Check(topic, image.SetLink); err != nil {
+			return err
+		}
+		if err := checkLinkEpochs(change.Epochs...); err != nil {
 			return err
 		}
 	}

@@ -17,8 +17,13 @@ func (t *transition) followLink(cmd command.FollowLink) (any, error) {
 	results := make([]command.TopicResult, len(cmd.Topics))
 	for i := range cmd.Topics {
 		wanted := &cmd.Topics[i]
-		err := cmp.Or(t.checkReplicas(wanted.Partitions), checkReplicationFactor(wanted.ReplicationFactor),
-			checkLinkEpochs(wanted.Epochs...))
+		err := t.checkReplicas(wanted.Partitions)
+		if err == nil {
+			err = checkReplicationFactor(wanted.ReplicationFactor)
+		}
+		if err == nil {
+			err = checkLinkEpochs(wanted.Epochs...)
+		}
 		if err == nil && wanted.Existing == 0 {
 			err = t.createLinked(link, wanted, cmd.At)
 		} else if err == nil {
@@ -64,8 +69,10 @@ func (t *transition) deleteCopy(link *image.Link, wanted *command.FollowedTopic)
 		taken || wanted.ID.IsZero() || t.isDeleted(wanted.ID) {
 		return changedMeanwhile("topic", wanted.Name)
 	}
-	if err := cmp.Or(t.image.Check(old, image.CopyAgain),
-		t.image.CheckOnly(t.enforced()&^image.Attached, old, image.DeleteTopic)); err != nil {
+	if err := t.image.Check(old, image.CopyAgain); err != nil {
+		return err
+	}
+	if err := t.image.CheckOnly(t.enforced()&^image.Attached, old, image.DeleteTopic); err != nil {
 		return err
 	}
 	return t.deleteTopic(wanted.Replaces)

@@ -1,7 +1,6 @@
 package metastore
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 
@@ -90,7 +89,10 @@ func (t *transition) checkSettings(cmd command.AlterConfigs) error {
 	if err != nil || t.enforced()&image.Registry == 0 {
 		return err
 	}
-	return cmp.Or(checkSchemaID(cmd.Ops, topic.Configs, after), t.image.CheckSettings(image.Registry, topic, after))
+	if err := checkSchemaID(cmd.Ops, topic.Configs, after); err != nil {
+		return err
+	}
+	return t.image.CheckSettings(image.Registry, topic, after)
 }
 
 // checkSchemaID rejects ops that set the last schema id without increasing it, so that no id is assigned twice.

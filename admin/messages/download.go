@@ -1,7 +1,6 @@
 package messages
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -61,7 +60,11 @@ func (s *service) download(w http.ResponseWriter, r *http.Request, c *call.Calle
 		w.Header().Add("Firn-Note", note)
 	}
 	read.evaluator.SetStrict(true) // a file has no place for a warning
-	switch err = cmp.Or(d.write(r.Context(), spans), read.evaluator.CheckFields()); {
+	err = d.write(r.Context(), spans)
+	if err == nil {
+		err = read.evaluator.CheckFields()
+	}
+	switch {
 	case err == nil:
 		d.begin()
 		return nil

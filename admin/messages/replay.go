@@ -1,7 +1,6 @@
 package messages
 
 import (
-	"cmp"
 	"context"
 	"net/http"
 	"time"
@@ -62,7 +61,12 @@ func (s *service) replay(w http.ResponseWriter, r *http.Request, c *call.Caller)
 		}
 	}
 	p.producer, p.rate = target.Producer(), limit.NewBytes(float64(p.RecordsPerSecond))
-	p.producer.Throttled = func() error { return cmp.Or(s.checkStop(r), c.Valid()) }
+	p.producer.Throttled = func() error {
+		if err := s.checkStop(r); err != nil {
+			return err
+		}
+		return c.Valid()
+	}
 	if !p.Preview {
 		if err := p.producer.MakeIdempotent(r.Context(), c.Here()); err != nil {
 			return err

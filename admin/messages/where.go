@@ -1,7 +1,6 @@
 package messages
 
 import (
-	"cmp"
 	"context"
 	"net/http"
 
@@ -21,7 +20,16 @@ func (s *service) compileWhere(request *http.Request, c *call.Caller, r *reading
 		// One fetch can have thousands of expensive records, so the checks between fetches are not enough.
 		Pause: func() error {
 			s.Heavy.Yield()
-			return cmp.Or(ctx.Err(), s.checkStop(request), c.Valid(), r.overdue())
+			if err := ctx.Err(); err != nil {
+				return err
+			}
+			if err := s.checkStop(request); err != nil {
+				return err
+			}
+			if err := c.Valid(); err != nil {
+				return err
+			}
+			return r.overdue()
 		},
 	})
 }

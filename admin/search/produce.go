@@ -1,7 +1,6 @@
 package search
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -104,7 +103,10 @@ func (p *Producer) Flush(ctx context.Context) (map[int32]int64, error) {
 			if p.Throttled == nil {
 				return nil, err
 			}
-			if err := cmp.Or(ctx.Err(), p.Throttled()); err != nil {
+			if err := ctx.Err(); err != nil {
+				return nil, err
+			}
+			if err := p.Throttled(); err != nil {
 				return nil, err
 			}
 			moved = time.Now()

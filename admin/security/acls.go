@@ -51,7 +51,10 @@ func parseACL(shown *view.ACL) (access.ACL, error) {
 	if shown.Principal == "" {
 		return rule, call.Reject(http.StatusBadRequest, "an ACL needs a principal, such as User:alice")
 	}
-	return rule, cmp.Or(cmp.Or(errs[:]...), rule.Validate())
+	if err := cmp.Or(errs[:]...); err != nil {
+		return rule, err
+	}
+	return rule, rule.Validate()
 }
 
 // touching returns a filter for the ACLs that apply to a resource.

@@ -101,7 +101,10 @@ func (a *API) stored(name string) []access.Mechanism {
 
 func (a *API) removeUser(r *http.Request, c *call.Caller) (done view.Done, err error) {
 	name := r.PathValue("name")
-	if err := cmp.Or(c.Need(access.Alter, acl.Cluster()), call.Confirmed(r, name)); err != nil {
+	if err := c.Need(access.Alter, acl.Cluster()); err != nil {
+		return done, err
+	}
+	if err := call.Confirmed(r, name); err != nil {
 		return done, err
 	}
 	stored, plain := a.stored(name), slices.Contains(a.PlainUsers, name)

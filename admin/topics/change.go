@@ -41,7 +41,10 @@ func notInternal(name string) error {
 
 func remove(r *http.Request, c *call.Caller) (done view.Done, err error) {
 	name := r.PathValue("topic")
-	if err := cmp.Or(call.Confirmed(r, name), notInternal(name)); err != nil {
+	if err := call.Confirmed(r, name); err != nil {
+		return done, err
+	}
+	if err := notInternal(name); err != nil {
 		return done, err
 	}
 	response, err := call.Ask[*kmsg.DeleteTopicsResponse](r.Context(), c, c.Here(), 5,
@@ -62,7 +65,10 @@ func addPartitions(r *http.Request, c *call.Caller) (done view.Done, err error) 
 		return done, err
 	}
 	var asked view.MorePartitions
-	if err := cmp.Or(call.Read(r, &asked), notInternal(name)); err != nil {
+	if err := call.Read(r, &asked); err != nil {
+		return done, err
+	}
+	if err := notInternal(name); err != nil {
 		return done, err
 	}
 	response, err := call.Ask[*kmsg.CreatePartitionsResponse](r.Context(), c, c.Here(), 3, &kmsg.CreatePartitionsRequest{

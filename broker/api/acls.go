@@ -81,7 +81,11 @@ func (h *Handlers) createACLs(req *wire.Request, request *kmsg.CreateACLsRequest
 		invalid := make([]error, len(request.Creations))
 		for i := range request.Creations {
 			rule := createdACL(&request.Creations[i])
-			if invalid[i] = cmp.Or(rule.Validate(), acl.CheckHost(rule.Host)); invalid[i] == nil {
+			invalid[i] = rule.Validate()
+			if invalid[i] == nil {
+				invalid[i] = acl.CheckHost(rule.Host)
+			}
+			if invalid[i] == nil {
 				change.Add = append(change.Add, rule)
 			}
 		}

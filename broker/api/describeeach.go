@@ -22,7 +22,9 @@ func (h *Handlers) describeEach(c caller, names []string, describe func(group st
 			continue
 		}
 		described, name = append(described, name), h.groupNamed(name)
-		if err := cmp.Or(c.need(access.Describe, acl.Group(name)), results.full()); err != nil {
+		denied := c.need(access.Describe, acl.Group(name))
+		full := results.full() // also accounts for the previous result
+		if err := cmp.Or(denied, full); err != nil {
 			results.add(kept(reject(err)))
 		} else {
 			results.add(describe(name))

@@ -44,7 +44,9 @@ func (h *Handlers) offsetFetch(req *wire.Request, request *kmsg.OffsetFetchReque
 		}
 		asked, unknown = append(asked, one), append(unknown, nil)
 		one.Group = h.groupNamed(one.Group)
-		if err := cmp.Or(c.need(access.Describe, acl.Group(one.Group)), results.full()); err != nil {
+		denied := c.need(access.Describe, acl.Group(one.Group))
+		full := results.full() // also accounts for the previous result
+		if err := cmp.Or(denied, full); err != nil {
 			results.add(kept(group.FetchRejected(one.Group, kafka.CodeOf(err))))
 			continue
 		}

@@ -107,7 +107,8 @@ func (c *Coordinator) storeCaps(shard *coordinator.Shard) error {
 		})
 	for _, id := range slices.Sorted(maps.Keys(groups)) {
 		c.visit(shard, id, func(r *registry, s *slot) error {
-			err = cmp.Or(err, r.storeCaps(s))
+			storeErr := r.storeCaps(s)
+			err = cmp.Or(err, storeErr)
 			return nil
 		})
 	}

@@ -57,7 +57,10 @@ func (s *State) Resolve(l Lookup) (Match, error) {
 		return Match{}, Errorf(AmbiguousID, "The topic has no subject, and the id %s may stand for a deleted schema of "+
 			"another context: append /contexts/NAME to the registry's URL, or register the topic's schema.", l)
 	}
-	if err := cmp.Or(s.checkPurges(l, first, all), s.checkOverwrites(l, best, all)); err != nil {
+	if err := s.checkPurges(l, first, all); err != nil {
+		return Match{}, err
+	}
+	if err := s.checkOverwrites(l, best, all); err != nil {
 		return Match{}, err
 	}
 	return Match{slices.DeleteFunc(inContext(all, first.context), differs), final, s.provisional(l, first)}, nil

@@ -54,7 +54,8 @@ func findGenerations(fsys vfs.FS, logDirs ...string) generations {
 				return err
 			})
 		}
-		found.unlisted[logDir] = cmp.Or(err, group.Wait())
+		waitErr := group.Wait()
+		found.unlisted[logDir] = cmp.Or(err, waitErr)
 	}
 	return found
 }
@@ -88,7 +89,8 @@ func (g generations) eachRun(fsys vfs.FS, logDir string, visit func(segment stri
 	}
 	emitAll := func() (err error) {
 		for _, run := range runs {
-			err = cmp.Or(err, emit(run))
+			emitErr := emit(run)
+			err = cmp.Or(err, emitErr)
 		}
 		return err
 	}

@@ -1,7 +1,6 @@
 package link
 
 import (
-	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -55,7 +54,10 @@ func (s *Service) create(ctx context.Context, link image.Link) (response, error)
 
 func (o *Options) checkNew(link *image.Link) (Selection, error) {
 	img := o.Metadata.Image()
-	err := cmp.Or(source.ValidateName(link.Name), source.ValidateAddresses(link.Bootstrap))
+	err := source.ValidateName(link.Name)
+	if err == nil {
+		err = source.ValidateAddresses(link.Bootstrap)
+	}
 	_, hasStore := o.Settings(img)("firn.object.store")
 	switch _, exists := img.Link(link.Name); {
 	case err != nil:

@@ -1,7 +1,6 @@
 package link
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -48,7 +47,10 @@ func (r *resumption) run(ctx context.Context) error {
 			return fmt.Errorf("nothing was resumed: topic %s: %w", topic.Name, err)
 		}
 	}
-	if err := cmp.Or(r.checkSchemasUnused(ctx), r.checkNewCopies(ctx)); err != nil {
+	if err := r.checkSchemasUnused(ctx); err != nil {
+		return err
+	}
+	if err := r.checkNewCopies(ctx); err != nil {
 		return err
 	}
 	if err := r.closeOpen(ctx, found); err != nil {

@@ -223,7 +223,8 @@ func (s *savedSchemas) fetch(ctx context.Context, id ID) (saved savedID, _ error
 		}
 		return saved, nil
 	}
-	if err = cmp.Or(unavailable(err), s.charge(stored)); err != nil {
+	chargeErr := s.charge(stored)
+	if err = cmp.Or(unavailable(err), chargeErr); err != nil {
 		return saved, err
 	}
 	subjects, err := s.live.Subjects(ctx, id)
@@ -290,7 +291,8 @@ func (s *savedSchemas) Version(ctx context.Context, subject string, version int)
 	if errors.Is(err, ErrNotFound) {
 		return stored, ErrNotFound
 	}
-	if err = cmp.Or(unavailable(err), s.charge(stored)); err == nil {
+	chargeErr := s.charge(stored)
+	if err = cmp.Or(unavailable(err), chargeErr); err == nil {
 		s.Texts[versionKey(subject, version)] = stored
 	}
 	return stored, err

@@ -73,7 +73,10 @@ func (l *lookup) condition(expr ast.Expr, variables map[string]location) *skip.C
 		}
 		return skip.AnyOf(parts...)
 	case name == operators.Equals:
-		return cmp.Or(l.leaf(l.locate(args[0], variables), args[1]), l.leaf(l.locate(args[1], variables), args[0]))
+		if c := l.leaf(l.locate(args[0], variables), args[1]); c != nil {
+			return c
+		}
+		return l.leaf(l.locate(args[1], variables), args[0])
 	case name == operators.In && args[1].Kind() == ast.ListKind:
 		return l.leaf(l.locate(args[0], variables), args[1].AsList().Elements()...)
 	case name == operators.In:

@@ -1,7 +1,6 @@
 package image
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -77,15 +76,24 @@ func (i *Image) CheckSettings(enforced States, topic TopicInfo, after map[string
 	compacts := slices.Equal(settings.ParseList(after["cleanup.policy"]), []string{"compact"})
 	untiered := !settings.IsTiered(after)
 	disables := untiered && settings.IsTiered(before)
-	return cmp.Or( // The checks are ordered by state, so that errors have the same precedence as in Check.
-		states.If(overrides).Check(topic, OverrideSource),
-		i.CheckOnly(enforced.If(!setsHold), topic, UnsetHold),
-		(states&Held).If(disables).Check(topic, DisableTiering),
-		states.If(settings.DecodesOtherKeys(before, after)).Check(topic, DecodeKeys),
-		(states&Erasing).If(untiered).Check(topic, DisableTiering),
-		states.If(!compacts).Check(topic, ChangeCleanupPolicy),
-		states.If(disables).Check(topic, DisableTiering),
-	)
+	// The checks are ordered by state, so that errors have the same precedence as in Check.
+	for _, check := range []struct {
+		states States
+		op     Operation
+	}{
+		{states.If(overrides), OverrideSource},
+		{i.States(topic) & enforced.If(!setsHold), UnsetHold},
+		{(states & Held).If(disables), DisableTiering},
+		{states.If(settings.DecodesOtherKeys(before, after)), DecodeKeys},
+		{(states & Erasing).If(untiered), DisableTiering},
+		{states.If(!compacts), ChangeCleanupPolicy},
+		{states.If(disables), DisableTiering},
+	} {
+		if err := check.states.Check(topic, check.op); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // CheckErasable returns an error unless records can be erased from a topic: it must be tiered, not internal, and in no

@@ -114,7 +114,10 @@ func (r *reader) bitnamiTLS() {
 	}
 	r.imply("ssl.key.password", password, variable)
 	if !r.isSet("ssl.truststore.certificates") {
-		trusted := cmp.Or(c.variables["KAFKA_TLS_TRUSTSTORE_FILE"], c.bitnamiFile("certs/kafka.truststore."+kind))
+		trusted := c.variables["KAFKA_TLS_TRUSTSTORE_FILE"]
+		if trusted == "" {
+			trusted = c.bitnamiFile("certs/kafka.truststore." + kind)
+		}
 		r.imply("ssl.truststore.location", trusted, bitnamiOrigin)
 	}
 	if kind != "pem" {

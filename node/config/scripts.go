@@ -66,8 +66,8 @@ func (r *reader) followScripts(cfg *Config) {
 			r.bitnamiTLS()
 		}
 	}
-	if r.mountedFile || r.container.isBitnami() {
-		r.loginFile.name = cmp.Or(r.loginFile.name, r.container.bitnamiFile("kafka_jaas.conf"))
+	if r.loginFile.name == "" && (r.mountedFile || r.container.isBitnami()) {
+		r.loginFile.name = r.container.bitnamiFile("kafka_jaas.conf")
 	}
 	if slices.ContainsFunc(secured, func(l Listener) bool { return l.SASL }) && r.container.isBitnami() {
 		r.bitnamiSASL(cfg, secured)

@@ -70,7 +70,10 @@ func (r *restoration) checkCopy(ctx context.Context, root *checkpoint.Root) erro
 		defer cancel()
 		return askBrokers(asking, &r.files, probe, []*checkpoint.Root{root}, keep)
 	})
-	return cmp.Or(err, ctx.Err(), judgeCopy(best, r.options.Force))
+	if err := cmp.Or(err, ctx.Err()); err != nil {
+		return err
+	}
+	return judgeCopy(best, r.options.Force)
 }
 
 // judgeCopy returns an error unless a drill may take over the store, given what the old cluster has responded.

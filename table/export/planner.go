@@ -165,16 +165,17 @@ func (p *Plan) Accepts(topic string, layout Layout) error {
 	case len(layout.Types) > 0 && layout.Schema != SchemaInfer:
 		return errors.New("--types requires a table with --schema infer")
 	}
-	err := cmp.Or(p.acceptsWindow(layout), p.acceptsWhere(layout), p.acceptsMode(layout), p.acceptsExclusions(layout))
-	if err != nil {
-		return err
+	for _, accepts := range []func(Layout) error{p.acceptsWindow, p.acceptsWhere, p.acceptsMode, p.acceptsExclusions} {
+		if err := accepts(layout); err != nil {
+			return err
+		}
 	}
 	for _, part := range []columns.Part{columns.Key, columns.Value} {
 		if has := p.Columns.TypeOf(part); has != "" && layout.Bytes != "" && has != layout.Bytes {
 			return fmt.Errorf("the table's %s has the type %s: %s", part, has, advice)
 		}
 	}
-	_, err = declare(new(columns.Sample), p.Columns, layout.Types)
+	_, err := declare(new(columns.Sample), p.Columns, layout.Types)
 	return err
 }
 

@@ -163,11 +163,7 @@ func (t *Table) committed() (*Plan, error) {
 		Partitions: p.partitions, Next: map[string]map[int32]int64{p.topicID: p.next.offsets()},
 		Table: &TablePlan{UUID: t.loaded.UUID, PlannedMs: p.plannedMs, Next: p.next},
 	}
-	err = json.Unmarshal([]byte(properties[keyLayout]), &last.Layout)
-	err = cmp.Or(err, json.Unmarshal([]byte(properties[keyColumns]), &last.Columns))
-	if len(last.Columns) > 0 {
-		err = cmp.Or(err, last.Columns.Check())
-	}
+	err = last.decodeLayoutAndColumns(properties)
 	if err == nil && version == strconv.Itoa(exclusionVersion) && !last.Layout.excludes() {
 		err = errors.New("it lacks the excluded fields")
 	}
@@ -189,6 +185,20 @@ func (t *Table) committed() (*Plan, error) {
 	}
 	last.Columns = adopt(matchColumns(last.Columns, t.fields(), false), t.fields())
 	return last, t.readPartitioning(last)
+}
+
+// decodeLayoutAndColumns sets p.Layout and p.Columns from the properties of a table.
+func (p *Plan) decodeLayoutAndColumns(properties map[string]string) error {
+	if err := json.Unmarshal([]byte(properties[keyLayout]), &p.Layout); err != nil {
+		return err
+	}
+	if err := json.Unmarshal([]byte(properties[keyColumns]), &p.Columns); err != nil {
+		return err
+	}
+	if len(p.Columns) == 0 {
+		return nil
+	}
+	return p.Columns.Check()
 }
 
 // fields returns the table's columns, or nil if t is nil or no table is loaded.

@@ -180,7 +180,10 @@ func decodeManifest(data []byte, stats bool, visit func(entry) error) error {
 		skipped = []int{108, 109, 110, 137, 125, 128, 132}
 	}
 	return decodeAvro(data, skipped, func(r record) error {
-		if err := cmp.Or(r.require(0, 2), r.child(2).require(100, 101, 103, 104)); err != nil {
+		if err := r.require(0, 2); err != nil {
+			return err
+		}
+		if err := r.child(2).require(100, 101, 103, 104); err != nil {
 			return err
 		}
 		return visit(entry{

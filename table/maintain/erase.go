@@ -136,7 +136,10 @@ func checkErasable(t *iceberg.Table) error {
 func checkDeletable(ctx context.Context, t *iceberg.Table) error {
 	check := func(path string) error {
 		key, err := t.Storage.Key(path)
-		if err = cmp.Or(err, objectstore.CheckKey(key)); err != nil {
+		if err == nil {
+			err = objectstore.CheckKey(key)
+		}
+		if err != nil {
 			return fmt.Errorf("firn cannot delete a file of the table: %w. With another engine, rewrite such files into "+
 				"the table's location and expire their snapshots. Then delete their object versions", err)
 		}
@@ -146,11 +149,15 @@ func checkDeletable(ctx context.Context, t *iceberg.Table) error {
 	if err != nil {
 		return err
 	}
-	err = all.eachFile(ctx, check)
-	for _, path := range slices.Concat(all.manifestPaths(), all.lists) {
-		err = cmp.Or(err, check(path))
+	if err := all.eachFile(ctx, check); err != nil {
+		return err
 	}
-	return err
+	for _, path := range slices.Concat(all.manifestPaths(), all.lists) {
+		if err := check(path); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // state returns this erasure's progress as recorded in t, or its initial state if t has none, with Attempt set to the

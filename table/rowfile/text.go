@@ -3,7 +3,6 @@ package rowfile
 import (
 	"bufio"
 	"bytes"
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -52,7 +51,10 @@ func (r *Reader) openText(raw *bufio.Reader) error {
 		r.openLines(start, in)
 		return nil
 	}
-	if err := cmp.Or(r.checkArrayLines(start), r.detectDump(start)); err != nil {
+	if err := r.checkArrayLines(start); err != nil {
+		return err
+	}
+	if err := r.detectDump(start); err != nil {
 		return err
 	}
 	if r.options.Encoding == nil && !r.Dump { // kcat copies binary data into its strings

@@ -150,7 +150,9 @@ func (d *donors) chain(l *layout, moves []int) error {
 		}
 		err := d.read(at, &v)
 		if err == nil && v.move != 0 {
-			err = cmp.Or(d.complete(l, &v), d.store(move, &v, at.doubtful))
+			completeErr := d.complete(l, &v)
+			storeErr := d.store(move, &v, at.doubtful)
+			err = cmp.Or(completeErr, storeErr)
 		}
 		if err != nil {
 			return err

@@ -84,7 +84,10 @@ func (a *attempt) revise(ctx context.Context, file *oldFile, deleted, removed *r
 			continue
 		}
 		key, err := r.Scalar(row, a.layout.key)
-		if err := cmp.Or(err, a.readOld(r, row, key.Bytes, true)); err != nil {
+		if err != nil {
+			return err
+		}
+		if err := a.readOld(r, row, key.Bytes, true); err != nil {
 			return err
 		}
 		truncated, perhaps := a.truncates(&a.old)

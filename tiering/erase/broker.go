@@ -68,8 +68,10 @@ func (b *brokerRole) work(ctx context.Context, e *image.Erasure) error {
 		}
 	}
 	purge := storage.Purge{Below: leftovers(img, e, topics), Spare: b.spare(ctx, e)}
-	err = cmp.Or(b.dropSegments(ctx, img, e), b.options.Logs.PurgeLeftovers(purge),
-		b.options.Tier.PurgeCaches(ctx, topics))
+	segmentsErr := b.dropSegments(ctx, img, e)
+	leftoversErr := b.options.Logs.PurgeLeftovers(purge)
+	cachesErr := b.options.Tier.PurgeCaches(ctx, topics)
+	err = cmp.Or(segmentsErr, leftoversErr, cachesErr)
 	if err == nil {
 		err = b.awaitTemporary(step{e.ID, e.Stage})
 	}

@@ -1,7 +1,6 @@
 package erase
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -98,7 +97,13 @@ func (r *Eraser) check(ctx context.Context, x *Examined, found *Estimate) (err e
 	case x.List.ByOffset():
 		err = x.checkOffsets()
 	case x.List.Terms() != nil:
-		err = cmp.Or(x.checkHasTerm(found), x.checkTable(), x.checkUndecodable(found))
+		err = x.checkHasTerm(found)
+		if err == nil {
+			err = x.checkTable()
+		}
+		if err == nil {
+			err = x.checkUndecodable(found)
+		}
 		if x.Undecodable == KeepUndecodable && found.Undecodable > 0 {
 			x.Unreached = append(slices.Clip(x.Unreached), human.Count(int(found.Undecodable), "record")+
 				" of the topic that could not be decoded, and that the order has kept")

@@ -58,11 +58,17 @@ func (p *pass) run(ctx context.Context) (err error) {
 		case err != nil:
 			return err
 		case len(entries) == 0 && uncopied != nil:
-			return cmp.Or(p.damage, p.save(ctx, min(next, end)), uncopied)
+			saveErr := p.save(ctx, min(next, end))
+			return cmp.Or(p.damage, saveErr, uncopied)
 		case len(entries) == 0 && tree.End < end:
-			return cmp.Or(p.damage, p.save(ctx, min(next, end-1)), p.leader.awaitUpload(end))
+			saveErr := p.save(ctx, min(next, end-1))
+			if err := cmp.Or(p.damage, saveErr); err != nil {
+				return err
+			}
+			return p.leader.awaitUpload(end)
 		case len(entries) == 0:
-			return cmp.Or(p.damage, p.save(ctx, p.covered.End))
+			saveErr := p.save(ctx, p.covered.End)
+			return cmp.Or(p.damage, saveErr)
 		}
 		if !rewritten || p.erasure.Stage == image.ErasureRewriting { // the verifying pass rereads rewritten segments
 			next = entries[len(entries)-1].EndOffset

@@ -1,7 +1,6 @@
 package erase
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -60,7 +59,10 @@ func (r *Eraser) readSchemas(ctx context.Context, x *Examined, e *image.Erasure)
 		x.ends[i].End = min(x.ends[i].End, e.Partitions[i].End)
 	}
 	found, err := r.count(objectstore.WithFlow(ctx, dryRunFlow{}), x)
-	return cmp.Or(err, x.checkUndecodable(&found))
+	if err != nil {
+		return err
+	}
+	return x.checkUndecodable(&found)
 }
 
 func (r *Eraser) replaceList(ctx context.Context, e *image.Erasure, list *keylist.List) error {

@@ -1,7 +1,6 @@
 package erase
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"math"
@@ -37,7 +36,12 @@ func (b *brokerRole) spare(ctx context.Context, e *image.Erasure) func(storage.L
 			return false, err
 		}
 		visit := t.visitor(stopAtMatch)
-		err = b.options.Logs.ScanLeftover(dir, func(batch record.Batch) error { return cmp.Or(ctx.Err(), visit(batch)) })
+		err = b.options.Logs.ScanLeftover(dir, func(batch record.Batch) error {
+			if err := ctx.Err(); err != nil {
+				return err
+			}
+			return visit(batch)
+		})
 		var corrupt *storage.CorruptError
 		if errors.Is(err, errMatch) || errors.As(err, &corrupt) || isDamage(err) {
 			return false, nil

@@ -1,7 +1,6 @@
 package fetch
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 
@@ -94,7 +93,10 @@ func (r *Reader) lookUp(
 	}
 	defer r.leave()
 	// Downloads outlive their request, so a canceled request must not start any for its remaining partitions.
-	if err := cmp.Or(ctx.Err(), r.awaitRun(ctx)); err != nil {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	if err := r.awaitRun(ctx); err != nil {
 		return err
 	}
 	if objectstore.FlowOf(ctx) == nil {

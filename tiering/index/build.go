@@ -268,7 +268,10 @@ func (b *Builder) Finish(ctx context.Context) (_ *Object, err error) {
 		slices.Sort(entries)
 		b.encoded = h.encodePage(b.encoded, number, slices.Compact(entries))
 		sizes[number] = len(b.encoded)
-		if err := cmp.Or(ctx.Err(), b.spool.append(b.encoded)); err != nil {
+		if err := ctx.Err(); err != nil {
+			return nil, err
+		}
+		if err := b.spool.append(b.encoded); err != nil {
 			return nil, err
 		}
 	}

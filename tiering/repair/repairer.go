@@ -264,7 +264,10 @@ func (p *pass) upload(ctx context.Context, old command.Item, s *source, base, fr
 	whole, err = p.log.Reupload(ctx, rewrite.Repair{
 		Old: old, From: from, Original: original, Keep: keepsOriginal(old), Replica: s, Aborted: state.Aborted,
 		Allow: func(size int64) error {
-			return cmp.Or(p.checkNotCleaning(), p.describe(old, from, size, state.Cleaned).check())
+			if err := p.checkNotCleaning(); err != nil {
+				return err
+			}
+			return p.describe(old, from, size, state.Cleaned).check()
 		},
 	})
 	if errors.Is(err, errLessCompacted) {

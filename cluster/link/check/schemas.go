@@ -119,7 +119,10 @@ func (s *schemaReader) apply(data []byte) error {
 
 func (s *schemaReader) applyBatch(batch record.Batch) error {
 	var records record.Iterator
-	if err := cmp.Or(batch.VerifyCRC(), records.Reset(batch)); err != nil {
+	if err := batch.VerifyCRC(); err != nil {
+		return err
+	}
+	if err := records.Reset(batch); err != nil {
 		return err
 	}
 	for !batch.IsControl() && records.Next() {

@@ -58,12 +58,17 @@ func (f *Follower) poll(ctx context.Context, id identity, state *linkState) {
 		}
 		round, cancel := context.WithTimeout(ctx, roundTimeout)
 		state.waits.current()
-		seen, err := &survey{}, cmp.Or(f.storeCuts(round, l), f.storePassed(round, l, nil, nil))
+		cutsErr := f.storeCuts(round, l)
+		passedErr := f.storePassed(round, l, nil, nil)
+		err := cmp.Or(cutsErr, passedErr)
+		seen := &survey{}
 		if f.readsAny(img, l) {
 			seen, wait = f.copyAll(round, l, nil), f.options.Poll
 		}
 		if pause := min(recheckAfter, wait/2); !state.backlog.Load().since.IsZero() && retry.Sleep(round, pause) == nil {
-			err, wait = cmp.Or(err, f.storePassed(round, l, nil, nil)), wait-pause
+			passedErr = f.storePassed(round, l, nil, nil)
+			err = cmp.Or(err, passedErr)
+			wait -= pause
 		}
 		cancel()
 		if !slices.ContainsFunc(img.LinkTopics(l.Name), image.TopicInfo.Linked) {
@@ -194,13 +199,14 @@ func (f *Follower) storeCuts(ctx context.Context, l *image.Link) error {
 		return nil
 	}
 	here, _, err := f.usage(l)
-	return cmp.Or(err, eachGroup(here, func(id string, _ link.Group) error {
+	storeErr := eachGroup(here, func(id string, _ link.Group) error {
 		copying, err := f.options.Coordinator().StartCopy(id)
 		if err != nil {
 			return err
 		}
 		return copying.StoreCuts(ctx)
-	}))
+	})
+	return cmp.Or(err, storeErr)
 }
 
 // eachGroup calls do for each group, up to maxStoring at a time, and returns the first error.

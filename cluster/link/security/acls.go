@@ -33,7 +33,11 @@ func planACLs(img *image.Image, policy acl.Policy, theirs []access.ACL, linkUser
 		}
 		var reason string
 		conflict := slices.IndexFunc(against, func(other access.ACL) bool { return overlap(rule, other) })
-		switch err := cmp.Or(rule.Validate(), acl.CheckHost(rule.Host)); {
+		err := rule.Validate()
+		if err == nil {
+			err = acl.CheckHost(rule.Host)
+		}
+		switch {
 		case err != nil:
 			reason = err.Error()
 		case conflict >= 0:

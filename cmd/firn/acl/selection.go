@@ -1,7 +1,6 @@
 package acl
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -161,7 +160,10 @@ func (s *selection) rules(users []string) (rules []access.ACL, err error) {
 		for _, user := range users {
 			for _, host := range s.hosts {
 				rule.Principal, rule.Host = access.PrincipalOf(user), host
-				rules, err = append(rules, rule), cmp.Or(err, rule.Validate())
+				rules = append(rules, rule)
+				if err == nil {
+					err = rule.Validate()
+				}
 			}
 		}
 	}

@@ -187,7 +187,10 @@ func (r *loadRequest) produce(cmd *cobra.Command, brokers *cli.BrokerFlag, optio
 		throughput:     newThroughput(produced.Records, produced.Bytes, produced.Elapsed),
 		sendingResults: newSendingResults(&produced),
 	}}
-	return result, cmp.Or(err, context.Cause(cmd.Context()), result.Results.failure(produced.FirstFailure))
+	if err := cmp.Or(err, context.Cause(cmd.Context())); err != nil {
+		return result, err
+	}
+	return result, result.Results.failure(produced.FirstFailure)
 }
 
 func (r *loadRequest) endToEnd(cmd *cobra.Command, brokers *cli.BrokerFlag, options []kgo.Opt) (
@@ -212,7 +215,10 @@ func (r *loadRequest) endToEnd(cmd *cobra.Command, brokers *cli.BrokerFlag, opti
 		Acknowledged: received.Produced.Records, Lost: received.Lost, Duplicates: received.Duplicates,
 		sendingResults: newSendingResults(&received.Produced), ReceivedMs: newLatencyMs(received.Latency),
 	}}
-	return result, cmp.Or(err, context.Cause(cmd.Context()), result.failure(received.FirstFailure))
+	if err := cmp.Or(err, context.Cause(cmd.Context())); err != nil {
+		return result, err
+	}
+	return result, result.failure(received.FirstFailure)
 }
 
 // readers creates consumers that start at the current end offsets.

@@ -1,7 +1,6 @@
 package consume
 
 import (
-	"cmp"
 	"errors"
 	"io"
 	"slices"
@@ -121,7 +120,10 @@ func Command() *cobra.Command {
 		if request.Follow {
 			brokers.UnreachableTimeout = 0 // --follow waits indefinitely for the cluster
 		}
-		return cmp.Or(request.query.finish(cmd, request.run(cmd, brokers, output)), request.decoder.result())
+		if err := request.query.finish(cmd, request.run(cmd, brokers, output)); err != nil {
+			return err
+		}
+		return request.decoder.result()
 	}
 	cli.CompleteFlag(cmd, "offset", "start", "end", "-10", "@-1h", "@-1d")
 	return cli.FinishStreaming(cmd, &request.format, FormatCSV)
@@ -178,7 +180,10 @@ func (c *Request) check(cmd *cobra.Command, args []string) (records.Output, erro
 		fromBucket = len(args)
 	}
 	args, err := c.bucket.check(cmd.Flags().Changed, args, fromBucket)
-	if err = cmp.Or(err, c.checkOrder(cmd.Flags().Changed)); err != nil {
+	if err != nil {
+		return nil, err
+	}
+	if err := c.checkOrder(cmd.Flags().Changed); err != nil {
 		return nil, err
 	}
 	if c.Choice, err = newTopicChoice(args, c.regex); err != nil {

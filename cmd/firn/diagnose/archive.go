@@ -70,7 +70,8 @@ func (a *archive) lacks(g gap) {
 func (a *archive) close() error {
 	slices.SortFunc(a.gaps, func(a, b gap) int { return cmp.Compare(a.Path, b.Path) })
 	a.addJSON("summary.json", map[string]any{"created": a.began, "client": cli.CurrentVersion(), "missing": a.gaps}, nil)
-	if err := cmp.Or(a.err, a.zip.Close()); err != nil {
+	closeErr := a.zip.Close()
+	if err := cmp.Or(a.err, closeErr); err != nil {
 		return fmt.Errorf("write the archive: %w", err)
 	}
 	return nil

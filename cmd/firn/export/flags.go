@@ -1,7 +1,6 @@
 package export
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"runtime"
@@ -129,7 +128,13 @@ func (f *flags) checkPlan() error {
 	case f.changed("split-size") && f.splitBytes < leastSplitBytes:
 		return errors.New("--split-size must be at least 1k: try 256MiB")
 	}
-	if err := cmp.Or(f.setBytes(), f.setLists(), f.setWhere()); err != nil {
+	if err := f.setBytes(); err != nil {
+		return err
+	}
+	if err := f.setLists(); err != nil {
+		return err
+	}
+	if err := f.setWhere(); err != nil {
 		return err
 	}
 	f.layout.NamedRegistry = f.changed("registry")

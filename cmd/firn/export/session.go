@@ -45,8 +45,12 @@ func (f *flags) newSession() *session {
 // begin opens the topic and the destination for a new plan. It opens the topic first, so that a wrong topic name leaves
 // no directory behind.
 func (f *flags) begin(topic string) (*session, error) {
-	to, err := parseDestination(f.to, f.catalog, f.table)
-	if err = cmp.Or(f.check(), f.checkPlan(), err); err != nil {
+	to, destinationErr := parseDestination(f.to, f.catalog, f.table)
+	err := f.check()
+	if err == nil {
+		err = f.checkPlan()
+	}
+	if err = cmp.Or(err, destinationErr); err != nil {
 		return nil, cli.UsageError(f.cmd, err)
 	}
 	s := f.newSession()

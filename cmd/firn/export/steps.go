@@ -260,12 +260,18 @@ func decodePlanName(r io.Reader, named *printedPlan) error {
 		if name == "splits" && previous == "columns" && fields["topic"] != nil {
 			break
 		}
+		if err != nil {
+			return err
+		}
 		var value json.RawMessage
-		if err := cmp.Or(err, decoder.Decode(&value)); err != nil {
+		if err := decoder.Decode(&value); err != nil {
 			return err
 		}
 		fields[name], previous = value, name
 	}
 	text, err := json.Marshal(fields)
-	return cmp.Or(err, json.Unmarshal(text, named))
+	if err != nil {
+		return err
+	}
+	return json.Unmarshal(text, named)
 }

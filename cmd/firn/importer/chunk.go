@@ -103,7 +103,11 @@ func (s *sender) cut(ctx context.Context, in *input) (c *chunk) {
 		c.err = s.open(ctx, in)
 	}
 	for c.err == nil {
-		if c.err = cmp.Or(ctx.Err(), in.reader.Next(&c.piece)); c.err == nil && c.piece.Last() > in.start.row {
+		c.err = ctx.Err()
+		if c.err == nil {
+			c.err = in.reader.Next(&c.piece)
+		}
+		if c.err == nil && c.piece.Last() > in.start.row {
 			break
 		}
 	}
@@ -157,5 +161,7 @@ func (s *sender) decode(c *chunk) {
 		c.ends = append(c.ends, rowEnd{row.Number, c.sum, in.originOf(row)})
 		return s.checkDumpTopic(in, row)
 	})
-	c.err = cmp.Or(c.err, s.checkFields(in, &fields))
+	if c.err == nil {
+		c.err = s.checkFields(in, &fields)
+	}
 }

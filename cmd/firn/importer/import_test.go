@@ -69,7 +69,11 @@ func (u *user) try(line string) (stdout, said string, status int) {
 
 func save(t testing.TB, name, content string) {
 	t.Helper()
-	if err := cmp.Or(os.MkdirAll(filepath.Dir(name), 0o755), os.WriteFile(name, []byte(content), 0o644)); err != nil {
+	err := os.MkdirAll(filepath.Dir(name), 0o755)
+	if err == nil {
+		err = os.WriteFile(name, []byte(content), 0o644)
+	}
+	if err != nil {
 		t.Fatal(err)
 	}
 }
@@ -225,7 +229,10 @@ func oldGroup(t *testing.T, name string, topic target, id string) string {
 	t.Helper()
 	inputs, err := find(t, name)
 	j := &job{request: &request{id: id}, topic: topic, inputs: inputs}
-	if err = cmp.Or(err, j.takeFingerprints(t.Context(), true)); err != nil {
+	if err == nil {
+		err = j.takeFingerprints(t.Context(), true)
+	}
+	if err != nil {
 		t.Fatal(err)
 	}
 	return inputs[0].oldGroups()[0]

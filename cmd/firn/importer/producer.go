@@ -277,7 +277,12 @@ type share struct {
 
 // stage adds the next positions to the transaction, whose records must be acknowledged.
 func (s share) stage() error {
-	err := s.ask("find the records in the log", func() error { return cmp.Or(s.markSent(s.ledgers), s.checkMarks()) })
+	err := s.ask("find the records in the log", func() error {
+		if err := s.markSent(s.ledgers); err != nil {
+			return err
+		}
+		return s.checkMarks()
+	})
 	if err != nil {
 		return err
 	}

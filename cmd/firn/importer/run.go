@@ -187,7 +187,10 @@ func (j *job) prepareTopic(reader *producer, found survey, exists bool) error {
 		bytes += in.size()
 	}
 	first := kgo.Record{Timestamp: found.oldest, Partition: found.partition}
-	if err := cmp.Or(j.topic.checkTopic(&first, time.Now()), j.topic.rejectSize(bytes)); err != nil {
+	if err := j.topic.checkTopic(&first, time.Now()); err != nil {
+		return err
+	}
+	if err := j.topic.rejectSize(bytes); err != nil {
 		return err
 	}
 	if !found.oldest.IsZero() {

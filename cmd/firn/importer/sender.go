@@ -203,7 +203,10 @@ func (s *sender) advance(c *chunk) (progress, error) {
 		at.done = true
 		return at, s.leave(in)
 	}
-	if err := cmp.Or(c.err, s.topic.rejectSize(s.sent.bytes+s.pending+c.bytes)); err != nil {
+	if c.err != nil {
+		return at, c.err
+	}
+	if err := s.topic.rejectSize(s.sent.bytes + s.pending + c.bytes); err != nil {
 		return at, err
 	}
 	last, err := s.followChunk(c, at.origin)

@@ -119,8 +119,11 @@ func (j *job) surveyInputs(ctx context.Context, inputs []*input, whole bool, fou
 	}
 	work := func(_ context.Context, in *input) (result, error) {
 		one := result{in: in, survey: survey{partition: records.AnyPartition}}
-		// The reader of a stream outlives the survey, so it gets the command's context.
-		err := cmp.Or(ctx.Err(), in.open(ctx, j.reading))
+		err := ctx.Err()
+		if err == nil {
+			// The reader of a stream outlives the survey, so it gets the command's context.
+			err = in.open(ctx, j.reading)
+		}
 		if err == nil {
 			err = j.surveyRows(ctx, in, whole, &one.survey)
 		}
@@ -188,8 +191,14 @@ func (j *job) surveyRows(ctx context.Context, in *input, whole bool, found *surv
 	case !whole:
 		return j.surveyFirstRows(in, piece, found)
 	}
+	return j.surveyAllRows(ctx, in, piece, found)
+}
+
+// surveyAllRows reads an input to its end, and uses piece as the buffer.
+func (j *job) surveyAllRows(ctx context.Context, in *input, piece *rowfile.Piece, found *survey) error {
 	m := j.mapping
-	for err = in.reader.Next(piece); err == nil; err = cmp.Or(err, ctx.Err(), in.reader.Next(piece)) {
+	err := in.reader.Next(piece)
+	for err == nil {
 		var record kgo.Record
 		err = in.reader.Decode(piece, func(row *rowfile.Row) error {
 			if m.apply(in, row, &record) == nil {
@@ -197,6 +206,9 @@ func (j *job) surveyRows(ctx context.Context, in *input, whole bool, found *surv
 			}
 			return j.checkDumpTopic(in, row)
 		})
+		if err = cmp.Or(err, ctx.Err()); err == nil {
+			err = in.reader.Next(piece)
+		}
 	}
 	if err == io.EOF {
 		return nil
@@ -216,13 +228,18 @@ func (j *job) surveyFirstRows(in *input, piece *rowfile.Piece, found *survey) er
 	err := reader.Decode(piece, func(row *rowfile.Row) error {
 		fields.add(row)
 		if err := m.apply(in, row, &record); err != nil {
-			fault = cmp.Or(fault, fmt.Errorf("%s %d: %w", reader.Unit(), row.Number, err))
+			if fault == nil {
+				fault = fmt.Errorf("%s %d: %w", reader.Unit(), row.Number, err)
+			}
 			return nil
 		}
 		found.add(record.Timestamp, record.Partition)
 		good++
 		if good <= checkedRows {
-			return cmp.Or(j.checkPlain(in, row), j.checkDumpTopic(in, row))
+			if err := j.checkPlain(in, row); err != nil {
+				return err
+			}
+			return j.checkDumpTopic(in, row)
 		}
 		if alike && !slices.Contains(fields.present, false) {
 			return errEnough

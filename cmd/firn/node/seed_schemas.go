@@ -2,7 +2,6 @@ package node
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -132,7 +131,10 @@ func (s seeder) register(ctx context.Context, subject, file string, users []stri
 		},
 	}, func() error { return runCommand(ctx, s.logger, &out, append(command, "--", subject, file)) })
 	var added struct{ Version, ID int }
-	if err = cmp.Or(err, json.Unmarshal(out.Bytes(), &added)); err != nil {
+	if err == nil {
+		err = json.Unmarshal(out.Bytes(), &added)
+	}
+	if err != nil {
 		return "", fmt.Errorf("subject %s from %s: %w", subject, filepath.Base(file), err)
 	}
 	s.logger.Info("registered schema", "subject", subject, "version", added.Version, "id", added.ID)

@@ -41,7 +41,10 @@ func (f *EncodingFlags) Add(cmd *cobra.Command, decodeHelp string) {
 func (f *EncodingFlags) Encodings() (records.KeyEncoding, selector.Decoding, error) {
 	keys := records.KeyEncoding(f.keyEncoding)
 	decoding := selector.Decoding(cmp.Or(map[string]string{"true": "all", "false": "auto"}[f.decoding], f.decoding))
-	err := cmp.Or(keys.Check(), decoding.Check())
+	err := keys.Check()
+	if err == nil {
+		err = decoding.Check()
+	}
 	if err == nil && decoding == selector.DecodeKey && !keys.IsText() {
 		err = errors.New("--decode=key and --key-encoding are mutually exclusive: a key with a schema is named as text")
 	}

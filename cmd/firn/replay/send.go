@@ -104,7 +104,11 @@ func (s *sender) send(writer *importer.Writer) error {
 	s.pace.restart(writer.Ends())
 	// A wait for the group does not renew the pins, which block erasures. So a pin expires after --lease without
 	// progress. Erasures may then have changed what was read ahead, so that is read again.
-	tick := func() error { return cmp.Or(s.tick(), s.renewPins()) }
+	tick := func() error {
+		tickErr := s.tick()
+		renewErr := s.renewPins()
+		return cmp.Or(tickErr, renewErr)
+	}
 	err := s.commit(false)
 	for err == nil {
 		var spans []scan.Span
@@ -117,7 +121,8 @@ func (s *sender) send(writer *importer.Writer) error {
 		}
 	}
 	if s.failure == nil {
-		err = cmp.Or(err, s.commit(err == nil))
+		commitErr := s.commit(err == nil)
+		err = cmp.Or(err, commitErr)
 	}
 	return err
 }

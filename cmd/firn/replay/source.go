@@ -56,7 +56,8 @@ func (j *job) closeSources() {
 // renewPins is reader.Pin.Renew for all sources.
 func (j *job) renewPins() (err error) {
 	for _, r := range j.routes {
-		err = cmp.Or(err, r.source.Pin.Renew(j.ctx))
+		renewErr := r.source.Pin.Renew(j.ctx)
+		err = cmp.Or(err, renewErr)
 	}
 	return err
 }

@@ -68,7 +68,9 @@ func (s *Scan) Run(parent context.Context, spans []Span, take func(*Chunk) error
 		select {
 		case c, more := <-chunks:
 			if !more {
-				return cmp.Or(context.Cause(parent), all.Wait())
+				canceled := context.Cause(parent)
+				waitErr := all.Wait()
+				return cmp.Or(canceled, waitErr)
 			}
 			if err := take(c); err != nil {
 				return err

@@ -52,7 +52,8 @@ func listCommand() *cobra.Command {
 		// Internal topics are listed if they are named explicitly.
 		list, err := listTopics(topics, *internal || len(names) > 0)
 		if *details {
-			err = cmp.Or(err, list.addDetails(client, server))
+			detailsErr := list.addDetails(client, server)
+			err = cmp.Or(err, detailsErr)
 		}
 		return list, err
 	})

@@ -96,8 +96,11 @@ func parseKept(before string, now time.Time) (records.OffsetRange, error) {
 
 func (t *trimmed) plan(client *cli.Session, partitions []int32, kept records.OffsetRange) error {
 	topics, err := records.FindTopics(client.Ctx, client.Admin, []string{t.Topic})
+	if err != nil {
+		return err
+	}
 	choice := cli.PartitionChoice{t.Topic: partitions}
-	if err = cmp.Or(err, choice.Check(topics)); err != nil {
+	if err := choice.Check(topics); err != nil {
 		return err
 	}
 	listed, err := records.ListBounds(client.Ctx, client.Client, kept, kgo.ReadUncommitted(), []string{t.Topic})

@@ -76,8 +76,9 @@ func (c *checker) compareConditions(r, w *rules, types typeSet) *mismatch {
 	} else if w.condition == nil || !c.same(r.condition, w.condition) {
 		return c.stricter(`the condition under "if"`)
 	}
-	return cmp.Or(c.acceptsTypes(r.then, w.then, types).under("then"),
-		c.acceptsTypes(r.otherwise, w.otherwise, types).under("else"))
+	inThen := c.acceptsTypes(r.then, w.then, types).under("then")
+	inElse := c.acceptsTypes(r.otherwise, w.otherwise, types).under("else")
+	return cmp.Or(inThen, inElse)
 }
 
 func (c *checker) compareArrays(r, w *rules) *mismatch {
@@ -135,8 +136,10 @@ func (c *checker) compareObjects(r, w *rules) *mismatch {
 	if r.additional.isFalse() && !w.additional.isFalse() {
 		return c.stricter(`"additionalProperties": false`)
 	}
-	return cmp.Or(c.comparePatterns(r, w), c.accepts(r.additional, w.additional).under("additionalProperties"),
-		c.acceptsTypes(r.propertyNames, w.propertyNames, stringType).under("propertyNames"))
+	inPatterns := c.comparePatterns(r, w)
+	inAdditional := c.accepts(r.additional, w.additional).under("additionalProperties")
+	inNames := c.acceptsTypes(r.propertyNames, w.propertyNames, stringType).under("propertyNames")
+	return cmp.Or(inPatterns, inAdditional, inNames)
 }
 
 func (c *checker) compareProperty(r, w *rules, name string) *mismatch {

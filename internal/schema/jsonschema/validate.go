@@ -126,11 +126,16 @@ func (v *validator) validate(n *node, value any, outer evaluated) (m *mismatch) 
 func (v *validator) validateAlternatives(n *node, value any, seen evaluated) (closest *mismatch) {
 	matches := 0
 	for _, alternative := range n.alternatives {
-		if m := v.validate(alternative, value, seen); v.Exhausted() {
+		m := v.validate(alternative, value, seen)
+		if v.Exhausted() {
 			return m
-		} else if m != nil {
+		}
+		if m != nil {
 			closest = closer(closest, m)
-		} else if matches++; !n.exclusive && seen == nil {
+			continue
+		}
+		matches++
+		if !n.exclusive && seen == nil {
 			break
 		}
 	}
@@ -207,9 +212,13 @@ func (v *validator) validateRules(r *rules, tree any, seen evaluated) *mismatch 
 		}
 		return r.checkCount(stringType, utf8.RuneCountInString(value))
 	case []any:
-		return cmp.Or(r.checkCount(arrayType, len(value)), v.validateArray(r, value, seen))
+		inCount := r.checkCount(arrayType, len(value))
+		inItems := v.validateArray(r, value, seen)
+		return cmp.Or(inCount, inItems)
 	case *jsontree.Object:
-		return cmp.Or(r.checkCount(objectType, len(value.Keys)), v.validateObject(r, value, seen))
+		inCount := r.checkCount(objectType, len(value.Keys))
+		inProperties := v.validateObject(r, value, seen)
+		return cmp.Or(inCount, inProperties)
 	}
 	return v.validateNumber(r, exact(tree))
 }
