@@ -26,16 +26,15 @@ import (
 
 // bench is a run of some rows.
 type bench struct {
-	options  options
-	events   replay.Events
-	out      io.Writer
-	dir      string // everything that is written, but for the results
-	began    time.Time
-	brokers  map[brokerKind]*running
-	beside   []int // processes that belong to a row, besides the brokers
-	exporter int   // the export process of a broker, or 0
-	topics   int   // made until now; each has a name of its own
-	folders  int
+	options options
+	events  replay.Events
+	out     io.Writer
+	dir     string // everything that is written, but for the results
+	began   time.Time
+	brokers map[brokerKind]*running
+	beside  []int // processes that belong to a row, besides the brokers
+	topics  int   // made until now; each has a name of its own
+	folders int
 	// clusterSettings are those of the clusters among the brokers.
 	clusterSettings []string
 	// foreign is what others used of the machine during each measurement of the row.
@@ -44,8 +43,6 @@ type bench struct {
 	subjectOnly bool
 	// env is added to the environment of each firn that the row starts.
 	env []string
-	// histories are kept from row to row, by the firn that has written them.
-	histories map[string]*history
 	// distant is nil unless the last row has used it.
 	distant *distantStore
 }

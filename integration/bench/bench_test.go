@@ -56,17 +56,12 @@ func TestThePageIsMadeOfItsResults(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for name, want := range map[string]string{
-		"docs/benchmarks.md":                  file.Summary(rows(), headlines()),
-		"docs/internals/benchmark-results.md": file.Page(rows()),
-	} {
-		page, err := os.ReadFile("../../" + name)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if string(page) != want {
-			t.Errorf("%s is out of date: run `make bench-page`", name)
-		}
+	page, err := os.ReadFile("../../docs/benchmarks.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if string(page) != file.Summary(rows(), headlines()) {
+		t.Error("docs/benchmarks.md is out of date: run `make bench-page`")
 	}
 	for name := range file.Results {
 		if entryOf(table(), name).run == nil {
@@ -75,22 +70,22 @@ func TestThePageIsMadeOfItsResults(t *testing.T) {
 	}
 }
 
-// The summary labels its columns firn and Kafka, whatever a row compares, except in the table of cold replay.
-func TestHeadlinesCompareFirnWithKafka(t *testing.T) {
+// The page labels firn's rival Kafka, whatever a row compares, except in the table of cold replay.
+func TestHeadlinesCompareWhatTheirColumnsSay(t *testing.T) {
 	all := table()
 	for _, h := range headlines() {
 		row := entryOf(all, h.Row).Row
-		labelled := row.Base == "Kafka" || row.Section == report.DistantSection
-		if row.Subject != "firn" || !labelled || !slices.Contains(row.Metrics, h.Metric) {
-			t.Errorf("row %s does not compare %q of firn and Kafka", h.Row, h.Metric)
+		labelled := row.Subject != "firn" || row.Base == "Kafka" || row.Section == report.DistantSection
+		if row.Base == "" || !labelled || !slices.Contains(row.Metrics, h.Metric) {
+			t.Errorf("row %s does not compare %q as its table says", h.Row, h.Metric)
 		}
 	}
 }
 
 func TestCommandLine(t *testing.T) {
 	var out bytes.Buffer
-	o, err := parse([]string{"-rows", "idle", "-effort", "quick"}, &out)
-	if err != nil || o.rows != "idle" || o.effort != quick {
+	o, err := parse([]string{"-rows", "memory", "-effort", "quick"}, &out)
+	if err != nil || o.rows != "memory" || o.effort != quick {
 		t.Errorf("%+v, %v", o, err)
 	}
 	if o, err := parse(nil, &out); err != nil || o.effort != thorough || o.rows != "goals" {
@@ -99,14 +94,18 @@ func TestCommandLine(t *testing.T) {
 	if o, err := parse([]string{"-blocks", "3"}, &out); err != nil || o.effort.blocks != 3 {
 		t.Errorf("three blocks: %+v, %v", o, err)
 	}
-	for _, wrong := range [][]string{{"-effort", "some"}, {"idle"}, {"-nothing"}} {
+	for _, wrong := range [][]string{{"-effort", "some"}, {"memory"}, {"-nothing"}} {
 		if _, err := parse(wrong, &out); err == nil {
 			t.Errorf("%q is taken", wrong)
 		}
 	}
 	out.Reset()
-	if err := run(t.Context(), []string{"-rows", "list"}, &out); err != nil || !strings.Contains(out.String(), "kgo-in") {
+	if err := run(t.Context(), []string{"-rows", "list"}, &out); err != nil || !strings.Contains(out.String(), "memory") {
 		t.Errorf("the list is %q, %v", out.String(), err)
+	}
+	stored := []string{"-rows", "memory", "-stored", "-results", "../../docs/internals/benchmarks.json"}
+	if err := run(t.Context(), stored, &out); err != nil || !strings.Contains(out.String(), string(report.Idle)) {
+		t.Errorf("the stored results are %q, %v", out.String(), err)
 	}
 	if err := run(t.Context(), []string{"-rows", "nothing"}, &out); err == nil || !strings.Contains(err.Error(), "nothing") {
 		t.Errorf("a row that is none is answered with %v", err)

@@ -5,7 +5,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"runtime"
@@ -48,9 +47,6 @@ type sample struct {
 	elapsed time.Duration
 }
 
-// errAgain is of a run that does not count. Its side limits how often that happens.
-var errAgain = errors.New("the run is to be repeated")
-
 // once does a side's workload once, with what belongs around it.
 func (b *bench) once(ctx context.Context, s *side) (sample, error) {
 	runtime.GC() // not during the run
@@ -61,12 +57,8 @@ func (b *bench) once(ctx context.Context, s *side) (sample, error) {
 	}
 	result, err := b.measured(ctx, s)
 	result.values.Round()
-	again := errors.Is(err, errAgain)
-	if (err == nil || again) && s.after != nil {
+	if err == nil && s.after != nil {
 		err = s.after(ctx)
-	}
-	if err == nil && again {
-		return b.once(ctx, s)
 	}
 	return result, err
 }
@@ -171,11 +163,6 @@ func (b *bench) used() (time.Duration, error) {
 			return 0, err
 		}
 		total += p.CPU
-	}
-	if b.exporter != 0 {
-		if p, err := sampler.Of(b.exporter); err == nil { // it ends when its work is done
-			total += p.CPU
-		}
 	}
 	return total, nil
 }

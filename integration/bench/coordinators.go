@@ -32,24 +32,18 @@ const (
 )
 
 func coordinatorRows() []entry {
-	row := func(name, class, what string, metric report.Metric, load coordinatorLoad) entry {
-		return entry{
-			Row: report.Row{
-				Name: name, Section: "Coordinators", Class: class, What: what, Subject: "firn", Base: "Kafka",
-				Metrics: []report.Metric{metric, report.P50, report.P99, report.Busy},
-				Goals:   []report.Goal{{Metric: metric, Value: 1.5}}, Seconds: 200, ByName: true,
-			},
-			run: func(ctx context.Context, b *bench) (report.Result, error) {
-				return b.coordinatorRow(ctx, class, metric, load)
-			},
-		}
-	}
-	return []entry{
-		row("transactions", "A", fmt.Sprintf("%d franz-go producers each begin a transaction, produce a 1 KiB record "+
-			"with acks=all, and commit", transactioners), report.Transactions, transactionLoad()),
-		row("commits-fsync", "B", fmt.Sprintf("%d clients each commit the offset of one partition, one request at a "+
-			"time, without group membership", committers), report.Commits, commitLoad()),
-	}
+	return []entry{{
+		Row: report.Row{
+			Name: "transactions", Section: "Coordinators", Class: "A", Subject: "firn", Base: "Kafka",
+			What: fmt.Sprintf("%d franz-go producers each begin a transaction, produce a 1 KiB record with acks=all, "+
+				"and commit", transactioners),
+			Metrics: []report.Metric{report.Transactions, report.P50, report.P99, report.Busy},
+			Goals:   []report.Goal{{Metric: report.Transactions, Value: 1.5}}, Seconds: 200, ByName: true,
+		},
+		run: func(ctx context.Context, b *bench) (report.Result, error) {
+			return b.coordinatorRow(ctx, "A", report.Transactions, transactionLoad())
+		},
+	}}
 }
 
 // coordinatorLoad is what clients do again and again.

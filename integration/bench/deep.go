@@ -9,10 +9,6 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
-
-	"github.com/firnlog/firn/admin/view"
-	"github.com/firnlog/firn/integration/bench/distant"
 	"github.com/firnlog/firn/integration/bench/replay"
 	"github.com/firnlog/firn/integration/bench/report"
 	"github.com/firnlog/firn/integration/launch"
@@ -40,11 +36,6 @@ func deepRows() []entry {
 			What:    "`firn consume --from-bucket` prints " + partitionIs + " to /dev/null. The whole command is timed",
 			Metrics: []report.Metric{report.Rate, report.Downloaded},
 		}, (*bench).fromBucketRow),
-		distantEntry(report.Row{
-			Name: "s3-upload", Seconds: 70, Metrics: []report.Metric{report.Rate, report.Busy},
-			What: "One partition uploads a backlog of 16 segments of 64MiB without packing. The base is eight 64 MiB PUTs " +
-				"at a time",
-		}, (*bench).deepUploadRow),
 	}
 }
 
@@ -146,70 +137,5 @@ func (b *bench) fromBucketRow(ctx context.Context) (report.Result, error) {
 		return done, values, err
 	}
 	base := b.plainSide(replay.Plain{InFlight: plainInFlight, Ranges: t.ranges(t.objects)})
-	return b.compare(ctx, comparison{subject: subject, base: base})
-}
-
-// deepUploadRow starts each run with a new broker and an empty bucket. The topic is tiered once it has its backlog.
-func (b *bench) deepUploadRow(ctx context.Context) (report.Result, error) {
-	const bucket, putsInFlight = "uploads", 8
-	store, err := b.distantStore(ctx)
-	if err != nil {
-		return report.Result{}, err
-	}
-	batch, err := b.events.Encode(largeShape(), time.Now().UnixMilli(), 1)
-	if err != nil {
-		return report.Result{}, err
-	}
-	segments := max(1, int64(16*b.options.effort.scale))
-	batches := segments * (tierSegmentBytes / int64(len(batch.Data)))
-	empty := func(ctx context.Context) error {
-		b.remove(firnTiered)
-		_, err := store.control(ctx, distant.Control{Instant: true, Replace: bucket})
-		return err
-	}
-	t, topic := &tier{running: &running{kind: firnTiered}}, ""
-	subject := side{
-		broker: t.running, after: empty,
-		before: func(ctx context.Context) error {
-			dir, err := b.folder(string(firnTiered))
-			if err != nil {
-				return err
-			}
-			r, err := b.startOn(ctx, bucket, dir)
-			if err != nil {
-				return err
-			}
-			*t.running = *r
-			topic, err = b.packedTopic(ctx, t, 1, false, map[string]string{
-				"segment.bytes": fmt.Sprint(tierSegmentBytes), "remote.storage.enable": "false",
-			})
-			if err != nil {
-				return err
-			}
-			return errors.Join(t.fill(ctx, topic, 1, batch, batches+1), t.sync()) // the last batch seals a segment
-		},
-		run: func(ctx context.Context, _ int64) (size int64, values report.Values, err error) {
-			size = batches * int64(len(batch.Data))
-			tiered := map[string]string{"remote.storage.enable": "true"}
-			uploaded := func(p view.TierPartition) bool { return p.End >= batches*batch.Records }
-			_, err = store.timed(ctx, func() error {
-				began := time.Now()
-				if err := t.alter(ctx, topic, kadm.SetConfig, tiered); err != nil {
-					return err
-				}
-				_, err := t.await(ctx, topic, 1, uploaded)
-				values = timing(size, time.Since(began))
-				return err
-			})
-			return size, values, err
-		},
-	}
-	plain := replay.Plain{InFlight: putsInFlight, Put: true}
-	for i := range segments {
-		object := replay.Range{Path: fmt.Sprintf("/%s/%d", bucket, i), Size: tierSegmentBytes}
-		plain.Ranges = append(plain.Ranges, object)
-	}
-	base := b.plainSide(plain)
-	base.after = empty
 	return b.compare(ctx, comparison{subject: subject, base: base})
 }

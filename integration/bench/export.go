@@ -12,7 +12,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"time"
 
@@ -32,7 +31,6 @@ type exportLoad struct {
 
 const (
 	bareWriter = "the bare writer"
-	oneJob     = "one job"
 	// mebibyte is in the MB of the page.
 	mebibyte = 1.048576
 )
@@ -60,8 +58,6 @@ func exportRows() (entries []entry) {
 	add("2000-days", "", "One split whose 200 B records cycle through 2,000 days, with `--partition-by day`",
 		exportLoad{200, 1, 2000, []string{"--partition-by", "day"}},
 		report.Goal{Metric: report.Resident, Absolute: true, AtMost: true, Value: 300})
-	add("p16", oneJob, "16 partitions of 1 KiB records on all cores, compared with one job",
-		exportLoad{1 << 10, 16, 1, nil})
 	return entries
 }
 
@@ -76,19 +72,17 @@ func (b *bench) exportRow(ctx context.Context, load exportLoad, base string) (re
 		return report.Result{}, err
 	}
 	folder := filepath.Join(b.dir, "table")
-	command := func(before ...string) *side {
-		line := slices.Concat(before, []string{b.options.firn, "export", topic, "--to", folder, "-b", r.Address,
-			"--http", r.HTTP, "-o", ":-1", "-f", "json"}, load.flags)
-		return &side{run: func(ctx context.Context, _ int64) (int64, report.Values, error) {
+	line := append([]string{
+		b.options.firn, "export", topic, "--to", folder, "-b", r.Address, "--http", r.HTTP, "-o", ":-1", "-f", "json",
+	}, load.flags...)
+	c := comparison{subject: side{
+		run: func(ctx context.Context, _ int64) (int64, report.Values, error) {
 			measured, err := runExport(ctx, line, len(values), size)
 			return size, measured, err
-		}, after: func(context.Context) error { return os.RemoveAll(folder) }}
-	}
-	c := comparison{subject: *command()}
-	switch base {
-	case oneJob:
-		c.subject, c.base = *command("taskset", "ffff"), command()
-	case bareWriter:
+		},
+		after: func(context.Context) error { return os.RemoveAll(folder) },
+	}}
+	if base == bareWriter {
 		c.base = &side{run: func(context.Context, int64) (int64, report.Values, error) {
 			before, beforeErr := sampler.Of(os.Getpid())
 			began := time.Now()

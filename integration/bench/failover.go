@@ -67,7 +67,7 @@ func failoverRows() (entries []entry) {
 					who = "The controller"
 				}
 				entries = append(entries, entry{run: f.compare, Row: report.Row{
-					Name: fmt.Sprintf("failover-%s-%s-p%d", kind.name, role, partitions), Section: "Failover",
+					Name: fmt.Sprintf("failover-%s-%s-p%d", kind.name, role, partitions), Section: report.FailoverSection,
 					Class:   report.ClassBToA,
 					What:    fmt.Sprintf("%s leads a third of %d partitions and %s", who, partitions, kind.what),
 					Subject: "firn", Base: "Kafka", Metrics: waitMetrics(), ByName: true, Seconds: 300,

@@ -4,7 +4,7 @@ package main
 
 import "github.com/firnlog/firn/integration/bench/report"
 
-// headlines returns the lines of docs/benchmarks.md. Keep those that Kafka wins, and those that the README quotes.
+// headlines returns the lines of docs/benchmarks.md. Keep those that Kafka wins, and those that other pages cite.
 func headlines() []report.Headline {
 	line := func(row string, metric report.Metric, unit, title string) report.Headline {
 		return report.Headline{Row: row, Metric: metric, Unit: unit, Title: title}
@@ -13,7 +13,7 @@ func headlines() []report.Headline {
 		return line(row, report.CPUPerGB, "s/GB", title+": CPU time of the broker")
 	}
 	const small, keyed = "produce-1KiB-16KiB-p1-acks1-none", "keyed-1k-p100-kafka"
-	return []report.Headline{
+	return append(failoverHeadlines(),
 		line(small, report.Rate, "MB/s", "Produce, `acks=1`, 16 KiB requests"),
 		line(small, report.P99, "ms", "The same, p99 latency"),
 		line("produce-1KiB-1MiB-p1-acks1-none", report.Rate, "MB/s", "Produce, `acks=1`, 1 MiB requests"),
@@ -33,9 +33,6 @@ func headlines() []report.Headline {
 		line("consume-hot-8", report.Rate, "MB/s", "Eight consumers, from the page cache"),
 		line("consume-hot-8", report.P99, "ms", "The same, p99 latency"),
 		line("endtoend-10MBs", report.P99, "ms", "End-to-end p99 latency at 10 MB/s"),
-		line("failover-kill-broker-p6", report.RdkafkaWait, "s",
-			"Three nodes: longest wait of a librdkafka producer after `kill -9` of a leader"),
-		line("failover-kill-controller-p6", report.RdkafkaWait, "s", "The same if that leader is the controller"),
 		line("start-empty", report.StartTime, "ms", "Startup until the first acknowledgement"),
 		line("memory", report.Idle, "MB", "Resident memory when idle"),
 		line("connections-10000", report.PerConnected, "KiB", "Memory per idle connection"),
@@ -46,5 +43,26 @@ func headlines() []report.Headline {
 		line("s3-from-bucket", report.Rate, "MB/s", "The same with `firn consume --from-bucket` (no proxy)"),
 		line("s3-consume-p500", report.Elapsed, "s", "One consumer, 500 partitions of five small objects"),
 		line("s3-seek-p500", report.Elapsed, "s", "Seek those 500 partitions to a time (one plain request each)"),
+		line("s3-replay-columns-1", report.Rate, "MB/s", "Replay JSON with columns, and with zstd alone"),
+		line("s3-replay-columns-1", report.Downloaded, "MB", "The same: downloads for 1 GB of records"),
+		cpu("packed-slow-replay", "Replay with packing, from an S3 server limited to 50 MB/s"),
+		line("hot-beside-backup", report.P99, "ms", "One node with the backup: produce p99 latency at 20 MB/s"),
+		line("hot-beside-backup", report.Unthrottled, "MB/s", "The same at full speed"),
+	)
+}
+
+func failoverHeadlines() []report.Headline {
+	line := func(fault string, client report.Metric, title string) report.Headline {
+		return report.Headline{Row: "failover-" + fault + "-p6", Metric: client, Unit: "s", Title: title}
+	}
+	return []report.Headline{
+		line("kill-broker", report.RdkafkaWait, "`kill -9`, librdkafka"),
+		line("kill-controller", report.RdkafkaWait, "The same if that node is the controller"),
+		line("kill-broker", report.JavaWait, "`kill -9`, Java"),
+		line("kill-broker", report.FranzWait, "`kill -9`, franz-go"),
+		line("loss-broker", report.RdkafkaWait, "All packets are lost, librdkafka"),
+		line("loss-broker", report.JavaWait, "All packets are lost, Java"),
+		line("loss-broker", report.FranzWait, "All packets are lost, franz-go"),
+		line("sigterm-broker", report.RdkafkaWait, "SIGTERM, librdkafka"),
 	}
 }

@@ -95,28 +95,3 @@ func (b *bench) keyedTopic(ctx context.Context, t *tier, size, segmentBytes int6
 	_, err = t.await(ctx, topic, tierPartitions, func(p view.TierPartition) bool { return p.LocalStart == p.LogEnd })
 	return topic, errors.Join(err, t.sync())
 }
-
-// indexingScene backfills an index at the default rate limit.
-func (b *bench) indexingScene(ctx context.Context, measure measureBeside) (report.Result, error) {
-	const segmentBytes = 16 << 20 // progress is seen segment by segment
-	return b.onTier(ctx, storeIs{aside: true}, func(t *tier) (report.Result, error) {
-		var topic string
-		return measure(t.running, heavy{
-			start: func(ctx context.Context, backlog int64) (err error) {
-				if topic, err = b.keyedTopic(ctx, t, backlog, segmentBytes); err != nil {
-					return err
-				}
-				return t.alter(ctx, topic, kadm.SetConfig, map[string]string{settings.Index: "key"})
-			},
-			progress: func(ctx context.Context) (progress, error) {
-				partitions, err := t.await(ctx, topic, tierPartitions, func(p view.TierPartition) bool { return p.Index != nil })
-				p := progress{over: true}
-				for _, partition := range partitions {
-					p = progress{bytes: p.bytes + partition.Index.IndexedBytes, over: p.over && isIndexed(partition)}
-				}
-				return p, err
-			},
-			stop: func(ctx context.Context) error { return t.drop(ctx, topic) },
-		})
-	})
-}

@@ -23,12 +23,8 @@ func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	var err error
 	switch {
-	case len(os.Args) == 2 && os.Args[1] == rawCommand:
-		err = runRaw(ctx, os.Stdin, os.Stdout)
 	case len(os.Args) == 2 && os.Args[1] == assistCommand:
 		err = runAssistant(ctx, os.Stdin, os.Stdout)
-	case len(os.Args) == 2 && os.Args[1] == manyCommand:
-		err = runMany(ctx, os.Stdin, os.Stdout)
 	case len(os.Args) == 7 && os.Args[1] == producerCommand:
 		err = runProducer(ctx, os.Args[2:], os.Stdin, os.Stdout)
 	case len(os.Args) == 2 && os.Args[1] == storeCommand:
@@ -47,16 +43,17 @@ func main() {
 
 // options are what the command line says.
 type options struct {
-	rows, results, page string
-	summary             string // "" writes none
-	events              string
-	firn, kafkaLib      string
-	earlier             string // the firn that takes Kafka's place; "" is none
-	versitygw, rdkafka  string
-	spark, python       string
-	scratch             string
-	brokerCPU           int
-	effort              effort
+	rows, results      string
+	page               string // "" writes none
+	events             string
+	firn, kafkaLib     string
+	earlier            string // the firn that takes Kafka's place; "" is none
+	versitygw, rdkafka string
+	python             string
+	scratch            string
+	brokerCPU          int
+	stored             bool // print the results of earlier runs, and measure nothing
+	effort             effort
 }
 
 // effort is how long a row is looked at.
@@ -103,8 +100,7 @@ func parse(args []string, out io.Writer) (options, error) {
 	flags.StringVar(&o.rows, "rows", "goals",
 		"rows by name, with * and ?: goals, all, or some of them; list names them, none makes the page only")
 	flags.StringVar(&o.results, "results", "docs/internals/benchmarks.json", "file that stores the results")
-	flags.StringVar(&o.page, "page", "docs/internals/benchmark-results.md", "page with all results")
-	flags.StringVar(&o.summary, "summary", "docs/benchmarks.md", "page with the summary; empty to write none")
+	flags.StringVar(&o.page, "page", "docs/benchmarks.md", "page to generate; empty to write none")
 	flags.StringVar(&o.events, "events", "cmd/firn/demo/data/flights-2013-01.jsonl.gz",
 		"lines to make records of, gzipped")
 	flags.StringVar(&o.firn, "firn", os.Getenv("FIRN_BIN"), "the built firn")
@@ -112,9 +108,9 @@ func parse(args []string, out io.Writer) (options, error) {
 	flags.StringVar(&o.kafkaLib, "kafka", os.Getenv("FIRN_KAFKA_LIB"), "folder with Kafka's jars; empty if not needed")
 	flags.StringVar(&o.versitygw, "versitygw", os.Getenv("FIRN_VERSITYGW"), "the S3 server")
 	flags.StringVar(&o.rdkafka, "rdkafka", os.Getenv("FIRN_RDKAFKA_PERFORMANCE"), "librdkafka's rdkafka_performance")
-	flags.StringVar(&o.spark, "spark", os.Getenv("FIRN_SPARK"), "the environment with PySpark")
 	flags.StringVar(&o.python, "python", os.Getenv("FIRN_PYTHON"), "the Python with confluent-kafka")
 	flags.StringVar(&o.scratch, "scratch", os.TempDir(), "folder for data, on the disk to measure; some 30 GB")
+	flags.BoolVar(&o.stored, "stored", false, "print the stored results of the rows instead of running them")
 	flags.IntVar(&o.brokerCPU, "broker-cpu", 0, "processor of the brokers; the client should be pinned to another")
 	blocks := flags.Int("blocks", 0, "blocks of Kafka, firn, firn, Kafka for a row; 0 leaves it to the effort")
 	flags.Func("effort", "thorough (the default), brief, or quick to see whether rows run", func(name string) error {
@@ -153,12 +149,12 @@ func run(ctx context.Context, args []string, out io.Writer) error {
 		list(out, rows)
 		return nil
 	}
-	if o.rows == "none" { // the page only: somebody has written a cause, or changed a row
+	if o.rows == "none" { // the page only: somebody has changed a headline or the method
 		file, err := report.Load(o.results)
 		if err != nil {
 			return err
 		}
-		return writePages(o, file, rows)
+		return writePage(o, file, rows)
 	}
 	if o.earlier != "" {
 		for i := range rows {
@@ -168,6 +164,9 @@ func run(ctx context.Context, args []string, out io.Writer) error {
 	chosen, err := report.Select(rows, o.rows)
 	if err != nil {
 		return err
+	}
+	if o.stored {
+		return showStored(out, o.results, chosen)
 	}
 	if ran, err := isolate(ctx, chosen); ran || err != nil {
 		return err
@@ -199,19 +198,19 @@ func run(ctx context.Context, args []string, out io.Writer) error {
 		result.Commit, result.Effort = commit, o.effort.name
 		result.Processor, result.Kernel = file.Machine.Processor, file.Machine.Kernel
 		file.Results[row.Name] = result
-		if err := errors.Join(file.Save(o.results), writePages(o, file, rows)); err != nil {
+		if err := errors.Join(file.Save(o.results), writePage(o, file, rows)); err != nil {
 			return err
 		}
-		show(out, row, result)
+		fmt.Fprint(out, file.Describe(row))
 	}
 	return nil
 }
 
-func writePages(o options, file *report.File, rows []report.Row) error {
-	if err := file.WritePage(o.page, rows); err != nil || o.summary == "" {
-		return err
+func writePage(o options, file *report.File, rows []report.Row) error {
+	if o.page == "" {
+		return nil
 	}
-	return file.WriteSummary(o.summary, rows, headlines())
+	return file.WriteSummary(o.page, rows, headlines())
 }
 
 func list(out io.Writer, rows []report.Row) {
@@ -228,30 +227,17 @@ func list(out io.Writer, rows []report.Row) {
 	fmt.Fprintf(out, "%d rows; all of goals take about %d minutes\n", len(rows), seconds/60)
 }
 
-// show prints what a row gave.
-func show(out io.Writer, row report.Row, result report.Result) {
-	if result.Failed != "" {
-		fmt.Fprintf(out, "  failed: %s\n", result.Failed)
-		return
+func showStored(out io.Writer, results string, rows []report.Row) error {
+	file, err := report.Load(results)
+	if err != nil {
+		return err
 	}
-	for _, metric := range row.Metrics {
-		subject, ok := result.Subject(metric)
-		if !ok {
-			continue
+	for _, row := range rows {
+		if result, ran := file.Results[row.Name]; ran {
+			fmt.Fprintf(out, "%s (%s, %s): %s\n%s", row.Name, result.Taken, result.Commit, row.What, file.Describe(row))
 		}
-		fmt.Fprintf(out, "  %-36s %10.4g", metric, subject.Median)
-		if base, ok := result.Base(metric); ok {
-			fmt.Fprintf(out, " to %10.4g", base.Median)
-		}
-		if ratio, ok := result.Ratio(metric); ok {
-			fmt.Fprintf(out, "  ratio %.3g (%.3g to %.3g)", ratio.Median, ratio.Low, ratio.High)
-		}
-		fmt.Fprintln(out)
 	}
-	for _, remark := range result.Remarks() {
-		fmt.Fprintf(out, "  %s\n", remark)
-	}
-	fmt.Fprintf(out, "  took %.0f s, others used %.0f %% of the machine\n", result.Seconds, 100*result.Foreign)
+	return nil
 }
 
 // newBench makes the folder for all data.
@@ -274,7 +260,6 @@ func newBench(o options, out io.Writer) (*bench, error) {
 	}
 	return &bench{
 		options: o, events: events, out: out, dir: dir, began: time.Now(), brokers: map[brokerKind]*running{},
-		histories: map[string]*history{},
 	}, nil
 }
 

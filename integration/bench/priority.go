@@ -19,16 +19,6 @@ func (b *bench) goFirst() (restore func()) {
 	return func() { _ = schedule(os.Getpid(), unix.SchedAttr{Policy: unix.SCHED_NORMAL}) } // anybody may give it up
 }
 
-// putAside moves a process that runs to this one's processor, with the lowest priority.
-func putAside(pid int) error {
-	var here unix.CPUSet
-	if err := unix.SchedGetaffinity(0, &here); err != nil {
-		return err
-	}
-	return errors.Join(schedule(pid, unix.SchedAttr{Policy: unix.SCHED_IDLE}),
-		eachThread(pid, func(id int) error { return unix.SchedSetaffinity(id, &here) }))
-}
-
 func schedule(pid int, policy unix.SchedAttr) error {
 	return eachThread(pid, func(id int) error { return unix.SchedSetAttr(id, &policy, 0) })
 }

@@ -4,7 +4,6 @@ package main
 
 import (
 	"context"
-	"fmt"
 	"time"
 
 	"github.com/firnlog/firn/integration/bench/replay"
@@ -17,7 +16,7 @@ const replicatedPartitions = 2 * clusterNodes
 func replicatedRows() []entry {
 	row := func(name, what string, on sideOn) entry {
 		speed := 1.2
-		if name == "1MiB" || name == "kgo" {
+		if name == "1MiB" {
 			speed = 2
 		}
 		return entry{
@@ -50,17 +49,7 @@ func replicatedRows() []entry {
 				return b.produceOn(r, load, batch), err
 			}))
 	}
-	what := fmt.Sprintf("franz-go produces uncompressed 1 KiB records to %d partitions with idempotence, acks=all and "+
-		"otherwise its defaults. Latency runs from the produce call until the acknowledgement", replicatedPartitions)
-	return append(entries, row("kgo", what, func(ctx context.Context, b *bench, r *running) (*side, error) {
-		work := kgoProducer(b, 1<<10)
-		work.partitions = replicatedPartitions
-		s, err := b.newClientSide(ctx, r, work)
-		if err != nil {
-			return nil, err
-		}
-		return &s.side, nil
-	}))
+	return entries
 }
 
 // sideOn is a workload on a cluster.

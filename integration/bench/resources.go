@@ -30,10 +30,6 @@ func resourceRows() []entry {
 			Goals:   []report.Goal{{Metric: report.Loaded, AtMost: true, Value: 0.15}},
 		}, memory),
 		row(report.Row{
-			Name: "idle", Class: "–", Seconds: 170, What: "CPU time over 12 s without clients, from 10 s after startup",
-			Metrics: []report.Metric{report.IdleCPU},
-		}, idleCPU),
-		row(report.Row{
 			Name: "connections-10000", Class: "–", Seconds: 110,
 			What:    "Resident memory per connection, with 10,000 connections that have each sent one ApiVersions request",
 			Metrics: []report.Metric{report.PerConnected},
@@ -142,32 +138,6 @@ func memory(b *bench) alone {
 			report.Idle: float64(idle.Resident) / 1e6, report.Loaded: float64(loaded.Resident) / 1e6,
 		}, nil
 	}
-}
-
-func idleCPU(b *bench) alone {
-	return func(ctx context.Context, r *running) (report.Values, error) {
-		return b.idleFor(ctx, r, time.Duration(b.options.effort.openSeconds*2)*time.Second)
-	}
-}
-
-// idleFor is the processor time of a broker that nobody asks anything.
-func (b *bench) idleFor(ctx context.Context, r *running, d time.Duration) (report.Values, error) {
-	r.client.Close()
-	if err := pause(ctx, b.options.effort.settling); err != nil {
-		return nil, err
-	}
-	before, err := sampler.Of(r.PID)
-	if err != nil {
-		return nil, err
-	}
-	if err := pause(ctx, d); err != nil {
-		return nil, err
-	}
-	after, err := sampler.Of(r.PID)
-	if err != nil {
-		return nil, err
-	}
-	return report.Values{report.IdleCPU: 100 * after.Since(before).CPU.Seconds() / d.Seconds()}, nil
 }
 
 func idleConnections(b *bench) alone {

@@ -22,13 +22,12 @@ func table() []entry {
 	var all []entry
 	for _, rows := range [][]entry{
 		// These share one warm Kafka, which the others stop.
-		produceRows(), steadyRows(), consumeRows(), shareRows(), endToEndRows(), clientRows(), rdkafkaRows(),
-		coordinatorRows(),
+		produceRows(), steadyRows(), consumeRows(), endToEndRows(), clientRows(), rdkafkaRows(), coordinatorRows(),
 
-		tlsRows(), resourceRows(), startRows(), localLogRows(), compactionRows(), tierRows(), packedRows(),
-		indexRows(), deepRows(), flightsRows(), wideRows(), attachRows(), besideRows(), linkRows(),
+		tlsRows(), resourceRows(), startRows(), compactionRows(), packedRows(), indexRows(), deepRows(),
+		flightsRows(), wideRows(),
 		journalRows(), keyedRows(), replicatedRows(), // the last two share a warm cluster of Kafka
-		backupRows(), failoverRows(), brokerRows(), scaleRows(), exportRows(), tableRows(),
+		backupRows(), failoverRows(), exportRows(), importRows(),
 	} {
 		all = append(all, rows...)
 	}

@@ -18,10 +18,8 @@ import (
 // beginning is a start that is measured.
 type beginning struct {
 	partitions int
-	killed     bool  // before, instead of stopped
-	bytes      int64 // in the log
-	everywhere bool  // until all partitions take a record, not only one
-	byDefault  bool  // firn has its default flush policy, not os
+	killed     bool // before, instead of stopped
+	everywhere bool // until all partitions take a record, not only one
 	settings   []string
 }
 
@@ -35,15 +33,6 @@ func startRows() []entry {
 	}{
 		{"start-empty", "an empty directory, already formatted for Kafka", beginning{}, 0, 40},
 		{"start-10000", "10,000 partitions after a clean shutdown", beginning{partitions: 10_000}, 0.06, 190},
-		{
-			"start-10000-killed", "10,000 partitions after `kill -9`",
-			beginning{partitions: 10_000, killed: true}, 0.06, 280,
-		},
-		{
-			"restart-10GB", "1,000 partitions and 10 GB after `kill -9`, until each accepts a record. " +
-				"firn has its default flush policy, `auto`",
-			beginning{partitions: 1000, killed: true, bytes: 10e9, everywhere: true, byDefault: true}, 0, 150,
-		},
 	} {
 		row := report.Row{
 			Name: c.name, Section: "Start", Class: "A", What: "Process startup with " + c.what, Subject: "firn",
@@ -71,11 +60,7 @@ func (b *bench) startRow(ctx context.Context, c beginning) (report.Result, error
 		repeats = min(repeats, 2) // they take minutes
 	}
 	c.partitions = int(float64(c.partitions) * b.options.effort.scale)
-	c.bytes = int64(float64(c.bytes) * b.options.effort.scale)
-	subject := firnOS
-	if c.byDefault {
-		subject = firnAuto
-	}
+	const subject = firnOS
 	runs := map[brokerKind][]report.Values{}
 	for len(runs[subject]) < repeats { // starts on an empty directory alternate
 		for _, kind := range []brokerKind{b.rival(subject), subject} {
@@ -142,10 +127,6 @@ func (b *bench) prepare(ctx context.Context, kind brokerKind, dir string, c begi
 		return nil, err
 	}
 	defer r.kill()
-	batch, err := b.events.Encode(largeShape(), time.Now().UnixMilli(), 1)
-	if err != nil {
-		return nil, err
-	}
 	one, err := b.oneRecord()
 	if err != nil {
 		return nil, err
@@ -159,11 +140,6 @@ func (b *bench) prepare(ctx context.Context, kind brokerKind, dir string, c begi
 		}
 		if err := replay.ProduceAll(ctx, r.Address, []string{topic}, count, one.Data); err != nil {
 			return nil, err
-		}
-		if batches := c.bytes / int64(c.partitions) / int64(len(batch.Data)); batches > 0 {
-			if err := r.fill(ctx, topic, count, batch, batches); err != nil {
-				return nil, err
-			}
 		}
 		topics = append(topics, topic)
 	}

@@ -46,8 +46,8 @@ func wideRows() (entries []entry) {
 	}
 	for _, size := range []struct {
 		partitions, seconds int
-		seek, restore       float64 // the goals, in seconds
-	}{{500, 70, 2, 3}, {10_000, 600, 30, 30}} {
+		restore             float64 // the goal, in seconds
+	}{{500, 70, 3}, {10_000, 600, 30}} {
 		large := size.partitions > 500
 		add := func(name, what string, readsAll bool, of func(*bench, *coldTopic) side, goals ...report.Goal) {
 			baseIs := "The base reads one object of each partition"
@@ -73,11 +73,9 @@ func wideRows() (entries []entry) {
 		if !large {
 			add("consume", "One librdkafka consumer with its defaults reads", true, (*bench).wideConsumeSide,
 				report.Goal{Metric: report.Elapsed, AtMost: true, Value: 1.5}, atMost(report.PerObject, 1.05))
-			add("export", "`firn export` writes Parquet files of", true, (*bench).wideExportSide,
-				report.Goal{Metric: report.Elapsed, AtMost: true, Value: 2})
+			add("seek", "One ListOffsets request finds a timestamp inside a batch in each of", false, (*bench).seekSide,
+				atMost(report.Elapsed, 2))
 		}
-		add("seek", "One ListOffsets request finds a timestamp inside a batch in each of", false, (*bench).seekSide,
-			atMost(report.Elapsed, size.seek))
 		add("restore", "`firn restore` restores", false, (*bench).restoreSide, atMost(report.Elapsed, size.restore))
 	}
 	return entries
@@ -117,18 +115,6 @@ func (b *bench) wideConsumeSide(t *coldTopic) side {
 		}
 		seconds, err := strconv.ParseFloat(strings.TrimSpace(output.String()), 64)
 		return report.Values{report.Elapsed: seconds}, err
-	})
-}
-
-func (b *bench) wideExportSide(t *coldTopic) side {
-	return b.coldSide(t, func(ctx context.Context, r *running) (report.Values, error) {
-		folder, err := b.folder("table")
-		if err != nil {
-			return nil, err
-		}
-		line := b.firnCommand("export", t.name, "--to", folder, "-b", r.Address, "--http", r.HTTP, "-f", "json")
-		rows := t.partitions * int(t.records)
-		return runExport(ctx, line, rows, int64(rows)*wideRecordBytes)
 	})
 }
 

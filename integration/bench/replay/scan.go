@@ -15,19 +15,16 @@ import (
 
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/internal/kafka"
-	"github.com/firnlog/firn/internal/retry"
 )
 
 // Scan is one consumer that reads all partitions of a topic once. Like the Java consumer, it asks for 1 MiB of each
-// partition and 50 MiB in all, moves the partitions that returned records to the end of its next request, and has that
-// request in flight while it processes a response. It decodes only the headers of batches.
+// partition and 50 MiB in all, and moves the partitions that returned records to the end of its next request. It
+// decodes only the headers of batches.
 type Scan struct {
 	Address    string
 	Topic      string
 	Partitions int
 	EndOffset  int64 // of each partition
-	// BytesPerSecond is how fast it processes a response. With 0, that takes no time.
-	BytesPerSecond float64
 }
 
 // Run fails unless it gets every offset once and in order. The result has no latencies.
@@ -45,21 +42,14 @@ func (s Scan) Run(ctx context.Context) (Fetched, error) {
 	}
 	var total int64
 	began := time.Now()
-	processed := began // when the consumer is done with its last response
 	for len(c.unfinished) > 0 {
 		size, err := c.fetch()
-		if err == nil {
-			err = retry.Sleep(ctx, time.Until(processed))
-		}
 		if err != nil {
 			return Fetched{}, fmt.Errorf("fetch from %s: %w", s.Topic, err)
 		}
-		total, processed = total+size, time.Now()
-		if s.BytesPerSecond > 0 {
-			processed = processed.Add(time.Duration(float64(size) / s.BytesPerSecond * float64(time.Second)))
-		}
+		total += size
 	}
-	return Fetched{Bytes: total, Elapsed: processed.Sub(began)}, nil
+	return Fetched{Bytes: total, Elapsed: time.Since(began)}, nil
 }
 
 type scanner struct {

@@ -8,8 +8,6 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
-
-	"github.com/firnlog/firn/internal/golden"
 )
 
 func testRows() []Row {
@@ -38,7 +36,7 @@ func testRows() []Row {
 			Metrics: []Metric{P99}, Goals: []Goal{{Metric: P99, AtMost: true, Value: 1.2}},
 		},
 		{
-			Name: "broken", Section: "Latency", Class: "A", Metrics: []Metric{P99},
+			Name: "broken", Section: "Latency", Class: "A", Subject: "firn", Metrics: []Metric{P99},
 			Goals: []Goal{{Metric: P99, AtMost: true, Value: 1.2}},
 		},
 		{Name: "never", Section: "Latency", Class: "A", Metrics: []Metric{P99}},
@@ -77,8 +75,23 @@ func testFile() *File {
 	}
 }
 
-func TestPage(t *testing.T) {
-	golden.Check(t, "testdata/page.golden", testFile().Page(testRows()))
+func TestDescribeHasFiguresVerdictsAndCauses(t *testing.T) {
+	file := testFile()
+	text := map[string]string{}
+	for _, row := range testRows() {
+		text[row.Name] = strings.Join(strings.Fields(file.Describe(row)), " ")
+	}
+	for name, want := range map[string]string{
+		"produce-large": "MB/s 995 to 500 ratio 1.99 (1.79 to 2.99) default policy 705 goal ≥ 2.5: not met",
+		"produce-small": "goal ≥ 5: met Kafka's warm-up did not converge took 100 s, others used 4 % of the machine",
+		"groups":        "missed: p99, ms: 11.7, goal value ≤ 10. The disk is slow.",
+		"noisy":         "goal ≤ 1.2: not judged: other load",
+		"broken":        "failed: the broker has | ended",
+	} {
+		if !strings.Contains(text[name], want) {
+			t.Errorf("%s is described as %q, want %q in it", name, text[name], want)
+		}
+	}
 }
 
 func TestSummaryMarksTheWinnerAndSeparatesFlushedRows(t *testing.T) {
@@ -94,16 +107,19 @@ func TestSummaryMarksTheWinnerAndSeparatesFlushedRows(t *testing.T) {
 		{Row: "produce-large", Metric: Rate, Title: "Large", Unit: "MB/s"},
 		{Row: "produce-large", Metric: CPUPerGB, Title: "CPU", Unit: "s"},
 		{Row: "broken", Metric: P99, Title: "Broken", Unit: "ms"},
+		{Row: "noisy", Metric: P99, Title: "Noisy", Unit: "ms"},
 	})
 	for _, want := range []string{
 		"## Kafka at its defaults",
-		"| Large | **995 MB/s** | 500 MB/s |\n",
+		"| Large | **995 MB/s** | 500 MB/s | `produce-large` |\n",
 		"| CPU | **0.5 s** | 2 s |",
 		"| Broken | not measured |",
 		"## Kafka with `flush.messages=1`",
 		"| Rate (Kafka with `flush.messages=1`) (`EFFORT=brief`) (Kafka's warm-up did not converge) |",
-		" 1 MB/s | **2 MB/s** |\n",
+		" 1 MB/s | **2 MB/s** | `flushed` |\n",
 		"| Tail (Kafka with `flush.messages=1`) (`EFFORT=brief`) (Kafka's warm-up did not converge) | 9 ms | **3 ms** |",
+		"| Workload | With | Without | Row |",
+		"| Noisy | 1.1 ms | **1 ms** |",
 		"| Machine | Slide rule, ",
 		"Linux 6.2,",
 	} {
@@ -168,23 +184,24 @@ func TestConvergedNeedsIdleCompilersAndNoGain(t *testing.T) {
 
 func TestSummaryShowsTransactionsOnceTheyAreMeasured(t *testing.T) {
 	file, lines := testFile(), []Headline{{Row: "new", Metric: Transactions, Title: "New", Unit: "a second"}}
-	if text := file.Summary(nil, lines); strings.Contains(text, "| New |") {
+	rows := []Row{{Name: "new", Subject: "firn", Base: "Kafka"}}
+	if text := file.Summary(rows, lines); strings.Contains(text, "| New |") {
 		t.Errorf("without a result:\n%s", text)
 	}
 	file.Results["new"] = Result{Blocks: []Block{{Subject: []Values{{Transactions: 2}}, Base: []Values{{Transactions: 1}}}}}
-	if text := file.Summary(nil, lines); !strings.Contains(text, "| New | **2 a second** | 1 a second |") {
+	if text := file.Summary(rows, lines); !strings.Contains(text, "| New | **2 a second** | 1 a second |") {
 		t.Errorf("with a result:\n%s", text)
 	}
 }
 
 func TestSummaryShowsColdReplayOnceItIsMeasured(t *testing.T) {
-	file, rows := testFile(), []Row{{Name: "cold", Section: DistantSection}}
+	file, rows := testFile(), []Row{{Name: "cold", Section: DistantSection, Subject: "firn"}}
 	lines := []Headline{{Row: "cold", Metric: Elapsed, Title: "Replay", Unit: "s"}}
-	if text := file.Summary(rows, lines); strings.Contains(text, "eplay") {
+	if text := file.Summary(rows, lines); strings.Contains(text, "## Cold replay") {
 		t.Errorf("without a result:\n%s", text)
 	}
 	file.Results["cold"] = Result{Blocks: []Block{{Subject: []Values{{Elapsed: 4}}, Base: []Values{{Elapsed: 3}}}}}
-	const want = "| firn | Plain requests |\n|---|---|---|\n| Replay | 4 s | **3 s** |"
+	const want = "| firn | Plain requests | Row |\n|---|---|---|---|\n| Replay | 4 s | **3 s** |"
 	if text := file.Summary(rows, lines); !strings.Contains(text, want) {
 		t.Errorf("with a result:\n%s", text)
 	}
@@ -293,31 +310,12 @@ func TestResultsSurviveAndThoseOfOtherRowsStay(t *testing.T) {
 	}
 }
 
-func TestAGoalWithAFloor(t *testing.T) {
-	for _, c := range []struct {
-		with  Values
-		floor Metric
-		want  verdict
-	}{
-		{Values{P99: 2.1, FloorP99: 0.5}, FloorP99, met},
-		{Values{P99: 4.7, FloorP99: 2}, FloorP99, metByFloor},
-		{Values{P99: 4.9, FloorP99: 2}, FloorP99, missed},
-		{Values{P99: 4.7}, FloorP99, missed},
-		{Values{P99: 4.7, FloorP99: 2}, "", missed},
-	} {
-		result := Result{Blocks: []Block{{Subject: []Values{c.with}, Base: []Values{{P99: 2, FloorP99: 1}}}}}
-		if got := result.verdict(Goal{Metric: P99, AtMost: true, Value: 1.1, Floor: c.floor}); got != c.want {
-			t.Errorf("%v with the floor %q: %v, want %v", c.with, c.floor, got, c.want)
-		}
-	}
-}
-
 func TestExcessIsWhatTheSubjectHasMore(t *testing.T) {
 	block := Block{
-		Subject: []Values{{Busy: 80, HeavyBusy: 30, P99: 1}, {Busy: 90, HeavyBusy: 40, P99: 1}},
+		Subject: []Values{{Busy: 80, ClientBusy: 30, P99: 1}, {Busy: 90, ClientBusy: 40, P99: 1}},
 		Base:    []Values{{Busy: 10, P99: 2}},
 	}
-	for metric, want := range (Values{Busy: 75, HeavyBusy: 35, P99: 0}) {
+	for metric, want := range (Values{Busy: 75, ClientBusy: 35, P99: 0}) {
 		if got := block.Excess(metric); got != want {
 			t.Errorf("%s: %v, want %v", metric, got, want)
 		}

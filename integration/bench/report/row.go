@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"path"
-	"slices"
 	"strings"
 )
 
@@ -33,6 +32,9 @@ const ClassBToA = "B ÷ A"
 // DistantSection has the rows that compare firn with plain requests to a model of Amazon S3.
 const DistantSection = "A model of Amazon S3"
 
+// FailoverSection has the rows in which one of three nodes fails.
+const FailoverSection = "Failover"
+
 // kafkaFlushes reports whether the row compares with Kafka at flush.messages=1.
 func (r Row) kafkaFlushes() bool { return r.Class == "B" && r.Base == "Kafka" }
 
@@ -60,7 +62,6 @@ const (
 	Calls        Metric = "read and write calls/GB"
 	StartTime    Metric = "start to first acknowledgement, ms"
 	StartCPU     Metric = "startup CPU-s"
-	IdleCPU      Metric = "idle, % of a core"
 	PerConnected Metric = "KiB/connection"
 
 	ConsumedP50 Metric = "until consumed: p50, ms"
@@ -72,45 +73,18 @@ const (
 
 	Stored Metric = "stored, MB"
 
-	Elapsed       Metric = "time, s"
-	PerObject     Metric = "requests/object"
-	Downloaded    Metric = "downloaded, MB"
-	PerStoredByte Metric = "downloaded ÷ stored bytes"
+	Elapsed    Metric = "time, s"
+	PerObject  Metric = "requests/object"
+	Downloaded Metric = "downloaded, MB"
 
-	FirstRecord Metric = "start to first record, ms"
-
-	HeavyRate     Metric = "background work, MB/s"
-	HeavyBusy     Metric = "background work on the client's core, %"
-	Paused        Metric = "paused, %"
-	Unthrottled   Metric = "unthrottled, MB/s"
-	CaughtUp      Metric = "caught up after the load, s"
-	MoreResident  Metric = "more resident, MB"
-	FloorP50      Metric = "floor: p50, ms"
-	FloorP99      Metric = "floor: p99, ms"
-	BurntAtBroker Metric = "floor: load on the broker's core, %"
-	BurntAtClient Metric = "floor: load on the client's core, %"
+	Paused       Metric = "paused, %"
+	Unthrottled  Metric = "unthrottled, MB/s"
+	CaughtUp     Metric = "caught up after the load, s"
+	MoreResident Metric = "more resident, MB"
 
 	RdkafkaWait Metric = "librdkafka: longest wait, s"
 	JavaWait    Metric = "Java: longest wait, s"
 	FranzWait   Metric = "franz-go: longest wait, s"
-
-	MoveTime     Metric = "reassignment, s"
-	Copied       Metric = "copied, MB"
-	TerabyteMove Metric = "reassignment of 1 TB, s"
-
-	Joined           Metric = "all brokers ready, s"
-	Created          Metric = "all topics on all brokers, s"
-	CreateCPU        Metric = "topic creation, CPU-s"
-	Answered         Metric = "one topic created, ms"
-	KnownEverywhere  Metric = "one topic on all brokers, ms"
-	MessagesOfChange Metric = "messages/change"
-	BytesOfChange    Metric = "KB/change"
-	OneMore          Metric = "added broker ready, s"
-	BytesOfOneMore   Metric = "sent to the added broker, KB"
-	QuietMessages    Metric = "idle, messages/s"
-	QuietBytes       Metric = "idle, KB/s"
-	BrokerMemory     Metric = "resident, MB/broker"
-	FullBrokerMemory Metric = "resident with all topics, MB/broker"
 )
 
 // Goal is what a row should reach: of the ratio, or of the subject's own number.
@@ -122,12 +96,7 @@ type Goal struct {
 	Value    float64
 	// Unsaturated goals are not judged if a core was saturated.
 	Unsaturated bool
-	// Floor, if there is one, is the metric whose ratio is what the machine can give. A ratio above Value meets the goal
-	// if it is at most nearFloor times that.
-	Floor Metric
 }
-
-const nearFloor = 1.2
 
 func (g Goal) String() string {
 	sign := "≥"
@@ -140,9 +109,6 @@ func (g Goal) String() string {
 	}
 	if g.Absolute {
 		return "value " + text
-	}
-	if g.Floor != "" {
-		text += fmt.Sprintf(", or %s × the floor", number(nearFloor))
 	}
 	return text
 }
@@ -185,15 +151,4 @@ func Select(rows []Row, patterns string) ([]Row, error) {
 		}
 	}
 	return chosen, nil
-}
-
-// sections are the sections of rows in the order in which they first appear.
-func sections(rows []Row) []string {
-	var names []string
-	for _, row := range rows {
-		if !slices.Contains(names, row.Section) {
-			names = append(names, row.Section)
-		}
-	}
-	return names
 }

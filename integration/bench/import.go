@@ -3,7 +3,6 @@
 package main
 
 import (
-	"bufio"
 	"bytes"
 	"context"
 	"encoding/json"
@@ -18,25 +17,13 @@ import (
 	"time"
 
 	"github.com/firnlog/firn/integration/bench/report"
-	"github.com/firnlog/firn/integration/bench/sampler"
 )
 
-const (
-	// tableRecordBytes is about the size of a flight as JSON.
-	tableRecordBytes = 190
-	// sparkWarmUps are the runs that Java's compiler gets.
-	sparkWarmUps = 3
-)
+// tableRecordBytes is about the size of a flight as JSON.
+const tableRecordBytes = 190
 
-func tableRows() []entry {
+func importRows() (entries []entry) {
 	metrics := []report.Metric{report.Rate, report.RateOfCore}
-	entries := []entry{{Row: report.Row{
-		Name: "export-spark", Section: "Tables", Class: "–", Subject: "firn export", Base: "Spark",
-		What: "Both read the same Kafka topic, with 190 B flight records in 4 partitions, and write Parquet at the fastest " +
-			"zstd level. Spark 4.3 reuses a session that has run the job three times, while firn's time includes its startup. " +
-			"MB count record values, and the core is the client's",
-		Metrics: []report.Metric{report.RateOfCore}, ByName: true, Seconds: 400,
-	}, run: exportBesideSpark}}
 	for _, format := range []string{"jsonl", "csv"} {
 		entries = append(entries, entry{Row: report.Row{
 			Name: "import-" + format, Section: "Tables", Class: "B", Subject: "firn import", Base: "firn bench produce",
@@ -95,10 +82,10 @@ func (b *bench) commandSide(r *running, f flightsFile, args ...string) *side {
 		}
 		values := exportRates(f.bytes, time.Since(began), cmd.ProcessState.UserTime()+cmd.ProcessState.SystemTime())
 		var did struct {
-			Rows, Records int64
-			Results       struct{ Records int64 }
+			Records int64
+			Results struct{ Records int64 }
 		}
-		if json.Unmarshal(output, &did) != nil || max(did.Rows, did.Records, did.Results.Records) != f.rows {
+		if json.Unmarshal(output, &did) != nil || max(did.Records, did.Results.Records) != f.rows {
 			return 0, nil, fmt.Errorf("firn %s has not moved %d records: %s", args[0], f.rows, output)
 		}
 		return f.bytes, values, nil
@@ -127,72 +114,4 @@ func (b *bench) importRow(ctx context.Context, format string) (report.Result, er
 	}
 	result, err := b.compare(ctx, comparison{subject: *subject, base: base})
 	return result, errors.Join(err, os.Remove(f.name))
-}
-
-func exportBesideSpark(ctx context.Context, b *bench) (result report.Result, err error) {
-	r, err := b.broker(ctx, apacheKafka)
-	if err != nil {
-		return result, err
-	}
-	f, err := b.writeFlights("jsonl")
-	if err != nil {
-		return result, err
-	}
-	topic, folder := b.topicName(), filepath.Join(b.dir, "table")
-	if _, err := b.once(ctx, b.commandSide(r, f, "import", topic, f.name, "--create", "-p", "4")); err != nil {
-		return result, err
-	}
-	base, stop, err := b.sparkSide(ctx, f, folder, r.Address, topic)
-	if err != nil {
-		return result, fmt.Errorf("start Spark (`make spark`): %w", err)
-	}
-	defer stop()
-	subject := b.commandSide(r, f, "export", topic, "--to", folder)
-	subject.after = func(context.Context) error { return os.RemoveAll(folder) }
-	base.after = subject.after
-	for range sparkWarmUps {
-		if _, err := b.once(ctx, base); err != nil {
-			return result, err
-		}
-	}
-	result, err = b.compare(ctx, comparison{subject: *subject, base: base})
-	return result, errors.Join(err, os.Remove(f.name), r.drop(ctx, topic))
-}
-
-// sparkSide starts a session that writes a topic to a folder in each run.
-func (b *bench) sparkSide(ctx context.Context, f flightsFile, folder, broker, topic string) (*side, func(), error) {
-	script, err := filepath.Abs("integration/tables/spark/bench.py")
-	if err != nil {
-		return nil, nil, err
-	}
-	cmd := exec.CommandContext(ctx, filepath.Join(b.options.spark, "bin", "python"), "-B", script, broker, topic)
-	cmd.Dir, cmd.Stderr = b.dir, b.out
-	orders, inErr := cmd.StdinPipe()
-	output, outErr := cmd.StdoutPipe()
-	if err := errors.Join(inErr, outErr, cmd.Start()); err != nil {
-		return nil, nil, err
-	}
-	stop := func() {
-		b.beside = nil
-		_ = errors.Join(orders.Close(), cmd.Wait())
-	}
-	answers, java := bufio.NewReader(output), 0
-	if _, err := fmt.Fscanln(answers, &java); err != nil {
-		stop()
-		return nil, nil, err
-	}
-	b.beside = []int{java}
-	return &side{run: func(context.Context, int64) (int64, report.Values, error) {
-		before, err := sampler.Of(java)
-		if err != nil {
-			return 0, nil, err
-		}
-		began := time.Now()
-		fmt.Fprintln(orders, folder)
-		if answer, _ := answers.ReadString('\n'); answer != "done\n" {
-			return 0, nil, fmt.Errorf("Spark has failed: %q", answer)
-		}
-		after, err := sampler.Of(java)
-		return f.bytes, exportRates(f.bytes, time.Since(began), after.Since(before).CPU), err
-	}}, stop, nil
 }
