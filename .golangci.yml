@@ -1,5 +1,5 @@
 # golangci-lint, the version pinned in integration/tools/lint: `make lint`. What the rules of docs/internals/testing.md and
-# CONTRIBUTING.md can have checked is checked here; who may import whom is checked by internal/lint.
+# CONTRIBUTING.md can have checked is checked here; who may import whom is checked by internal/testing/lint.
 version: "2"
 
 run:

@@ -17,9 +17,9 @@ import (
 
 	"github.com/firnlog/firn"
 	"github.com/firnlog/firn/firntest"
-	"github.com/firnlog/firn/internal/keystore/certtest"
 	"github.com/firnlog/firn/internal/network"
-	"github.com/firnlog/firn/internal/released"
+	"github.com/firnlog/firn/internal/security/keystore/certtest"
+	"github.com/firnlog/firn/internal/testing/released"
 	"github.com/firnlog/firn/internal/vfs"
 )
 

@@ -11,9 +11,9 @@ import (
 	"github.com/firnlog/firn/broker/auth/acl"
 	"github.com/firnlog/firn/broker/auth/audit"
 	"github.com/firnlog/firn/broker/auth/login"
-	"github.com/firnlog/firn/internal/access"
-	"github.com/firnlog/firn/internal/keystore"
 	"github.com/firnlog/firn/internal/memory"
+	"github.com/firnlog/firn/internal/security/access"
+	"github.com/firnlog/firn/internal/security/keystore"
 )
 
 // Logins authenticates callers by password or bearer token; remote is the caller's HOST:PORT. An implementation limits

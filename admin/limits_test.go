@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/firnlog/firn/admin/view"
-	"github.com/firnlog/firn/internal/keystore"
-	"github.com/firnlog/firn/internal/keystore/certtest"
 	"github.com/firnlog/firn/internal/network"
+	"github.com/firnlog/firn/internal/security/keystore"
+	"github.com/firnlog/firn/internal/security/keystore/certtest"
 )
 
 // inMemory runs a server until the test ends, and returns what connects to it from a host.

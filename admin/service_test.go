@@ -8,8 +8,8 @@ import (
 	"net/http/httptest"
 	"testing"
 
-	"github.com/firnlog/firn/internal/keystore"
-	"github.com/firnlog/firn/internal/keystore/certtest"
+	"github.com/firnlog/firn/internal/security/keystore"
+	"github.com/firnlog/firn/internal/security/keystore/certtest"
 )
 
 func TestAnOptionalCertificateIdentifiesTheCallerOfAnOpenService(t *testing.T) {

@@ -13,8 +13,8 @@ import (
 
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/broker/auth/audit"
-	"github.com/firnlog/firn/internal/keystore"
-	"github.com/firnlog/firn/internal/keystore/certtest"
+	"github.com/firnlog/firn/internal/security/keystore"
+	"github.com/firnlog/firn/internal/security/keystore/certtest"
 )
 
 func TestCertificatesNameCallersAndAreRenewed(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/internal/heavy"
-	"github.com/firnlog/firn/internal/lowpriority"
+	"github.com/firnlog/firn/internal/system/lowpriority"
 )
 
 // passOptions are the parameters of one pass.

@@ -8,7 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/firnlog/firn/internal/retry"
-	"github.com/firnlog/firn/internal/stall"
+	"github.com/firnlog/firn/internal/system/stall"
 	"github.com/firnlog/firn/metastore/peer"
 	"github.com/firnlog/firn/metastore/quorum"
 )

@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/firnlog/firn/admin/attachments"
+	"github.com/firnlog/firn/admin/routes"
 	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore"
 	"github.com/firnlog/firn/node/base"
@@ -46,8 +46,8 @@ func newAttachments(parts *lifecycle.Parts, b *base.Base, own objectstore.Bucket
 	return stores, service
 }
 
-func attachEndpoints(b *base.Base) attachments.Endpoints {
-	return attachments.Endpoints{
+func attachEndpoints(b *base.Base) routes.AttachEndpoints {
+	return routes.AttachEndpoints{
 		Own: append([]string{b.Config.ObjectStore}, b.Config.Attach...), Allowed: b.Config.AttachAllowedEndpoints,
 	}
 }

@@ -18,7 +18,6 @@ import (
 	"github.com/firnlog/firn/node/config"
 	"github.com/firnlog/firn/node/lifecycle"
 	"github.com/firnlog/firn/tiering/lease"
-	"github.com/firnlog/firn/tiering/marker"
 	"github.com/firnlog/firn/tiering/objectstore"
 	"github.com/firnlog/firn/tiering/objectstore/open"
 	"github.com/firnlog/firn/tiering/owner"
@@ -187,8 +186,8 @@ func WriterName(id kafka.BrokerID) string {
 }
 
 // newProof returns the component that verifies that this node uses the same bucket as the rest of its cluster.
-func newProof(b *base.Base) *marker.Proof {
-	proof := &marker.Proof{
+func newProof(b *base.Base) *owner.Proof {
+	proof := &owner.Proof{
 		Logger: b.Logger, NodeID: b.Config.NodeID, ClusterID: b.Meta.Image().ClusterID,
 		Image: b.Meta.Image, Quorum: b.Meta, Store: b.State.Space(state.SpaceVerify), SyncStore: b.State.Flush,
 	}

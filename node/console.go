@@ -6,15 +6,9 @@ import (
 	"strings"
 
 	"github.com/firnlog/firn/admin/call"
-	"github.com/firnlog/firn/admin/erasure"
-	"github.com/firnlog/firn/admin/groups"
 	adminhistory "github.com/firnlog/firn/admin/history"
-	"github.com/firnlog/firn/admin/overview"
-	"github.com/firnlog/firn/admin/restore"
-	"github.com/firnlog/firn/admin/security"
+	"github.com/firnlog/firn/admin/routes"
 	"github.com/firnlog/firn/admin/survey"
-	"github.com/firnlog/firn/admin/topics"
-	"github.com/firnlog/firn/admin/undo"
 	"github.com/firnlog/firn/cluster/tables"
 	"github.com/firnlog/firn/node/base"
 	"github.com/firnlog/firn/tiering/checkpoint"
@@ -58,35 +52,35 @@ func apiRoutes(b *base.Base, h *history, p *partitions, deps Dependencies) []cal
 	pins := newPins(b, h, p, deps)
 	return slices.Concat(
 		p.reports.health.Routes(), p.reports.compaction.Routes(), p.reports.tier.Routes(), pins.Routes(),
-		(&overview.API{Cluster: cluster}).Routes(), overview.Scrub{Cluster: cluster}.Routes(),
-		overview.Node{ID: cfg.NodeID, Image: b.Meta.Image, Layers: b.Layers, PProf: cfg.PProf}.Routes(),
-		(&topics.API{
+		(&routes.Overview{Cluster: cluster}).Routes(), routes.Scrub{Cluster: cluster}.Routes(),
+		routes.Node{ID: cfg.NodeID, Image: b.Meta.Image, Layers: b.Layers, PProf: cfg.PProf}.Routes(),
+		(&routes.Topics{
 			Cluster: cluster, Layers: b.Layers, PlainBytes: p.reports.tier.PlainBytes, DeleteEnable: cfg.Topics.DeleteEnable,
 		}).Routes(),
-		(&undo.API{
+		(&routes.Undo{
 			Metadata: b.Meta, Records: p.reports.hidden, SavedOffsets: b.Meta.SavedOffsets,
 			Place:    placement{room: b.Logs.RoomForLogs}.Place,
 			Ceilings: checkpoint.UndoCeilings{Bucket: h.bucket, Logger: b.Logger}.Of,
 		}).Routes(),
 		p.reports.attached.Routes(),
-		(&groups.API{Cluster: cluster}).Routes(),
+		(&routes.Groups{Cluster: cluster}).Routes(),
 		(&adminhistory.API{
 			Cluster: cluster, Manifests: h.tier.Manifests(), Layers: b.Layers, Prices: cfg.Prices,
 			Tier: p.reports.tier, Pins: pins, CatchUp: b.Meta.CatchUp,
 		}).Routes(),
 		p.reports.pack.Routes(), p.reports.drop.Routes(), warehouseRoutes(b, h, deps),
-		restore.New(restore.Options{
+		routes.NewRestore(routes.RestoreOptions{
 			Cluster: cluster, Bucket: h.bucket, Store: store, DataDir: cfg.DataDir,
 			Directory: strings.HasPrefix(cfg.ObjectStore, "file:"), Risks: p.reports.health.Risks, Replay: NewReplay,
 		}).Routes(),
-		(&security.API{Cluster: cluster, Authorizer: b.Authorizer, PlainUsers: plainUsers}).Routes(),
+		(&routes.Security{Cluster: cluster, Authorizer: b.Authorizer, PlainUsers: plainUsers}).Routes(),
 	)
 }
 
 // erasureRoutes returns the HTTP routes for erasures. It also registers their metrics, and adds them to the health
 // report.
 func erasureRoutes(b *base.Base, p *partitions, exports *tables.Manager) []call.Route {
-	erasures := &erasure.API{Metadata: b.Meta, Eraser: p.eraser, Tables: exports, Brokers: p.questions}
+	erasures := &routes.Erasures{Metadata: b.Meta, Eraser: p.eraser, Tables: exports, Brokers: p.questions}
 	b.Registerer.MustRegister(erasures.Collectors()...)
 	p.reports.health.Erasures = erasures.Running
 	return erasures.Routes()

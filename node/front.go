@@ -38,8 +38,8 @@ import (
 	"github.com/firnlog/firn/node/coordination"
 	"github.com/firnlog/firn/node/lifecycle"
 	"github.com/firnlog/firn/tiering/attach"
-	"github.com/firnlog/firn/tiering/marker"
 	"github.com/firnlog/firn/tiering/objectstore"
+	"github.com/firnlog/firn/tiering/owner"
 )
 
 // front is the last of a node's four startup stages: the Kafka and HTTP listeners, their handlers, and the broker
@@ -77,7 +77,7 @@ func newFront(b *base.Base, h *history, p *partitions, deps Dependencies, node c
 	options.HTTP, options.Routes, options.LogLevel = f.httpListener, p.monitor.Routes, deps.LogLevel
 	options.RegistryListener, options.ReloadTLS = f.advertisedRegistry, b.Channels.Reload
 	options.ExportsTables, options.WritesTable = deps.Exporter != nil, p.writesTable
-	options.FindProbe = marker.ProbeFinder(h.bucket, b.Meta.Image().ClusterID)
+	options.FindProbe = owner.ProbeFinder(h.bucket, b.Meta.Image().ClusterID)
 	handlers := api.New(options)
 	f.handlers, f.links = handlers, newLinks(b, p, handlers, deps)
 	f.linkCheck = newLinkChecker(b, p, f.links, deps)

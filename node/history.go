@@ -24,7 +24,6 @@ import (
 	"github.com/firnlog/firn/tiering/checkpoint"
 	"github.com/firnlog/firn/tiering/indexer"
 	"github.com/firnlog/firn/tiering/manifest"
-	"github.com/firnlog/firn/tiering/marker"
 	"github.com/firnlog/firn/tiering/merge"
 	"github.com/firnlog/firn/tiering/objectstore"
 	"github.com/firnlog/firn/tiering/owner"
@@ -52,7 +51,7 @@ type history struct {
 	indexer     *indexer.Indexer
 	schemas     func(string) schema.Source // by topic, for the indexer; set once the registry exists
 	packer      *pack.Packer
-	proof       *marker.Proof  // checks that all nodes use the same bucket
+	proof       *owner.Proof   // checks that all nodes use the same bucket
 	defaults    *storeDefaults // enables the backup and tiers the existing topics
 	serving     atomic.Bool    // the node has opened its listeners, and is not the temporary node of a restore
 }

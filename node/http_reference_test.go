@@ -12,7 +12,7 @@ import (
 
 	"github.com/firnlog/firn/admin/call"
 	"github.com/firnlog/firn/admin/view/syntax"
-	"github.com/firnlog/firn/internal/golden"
+	"github.com/firnlog/firn/internal/testing/golden"
 )
 
 // The test takes the routes of a whole node, because several packages contribute them.

@@ -2,8 +2,8 @@ package node
 
 import (
 	"github.com/firnlog/firn/broker/replica"
+	"github.com/firnlog/firn/cluster/link"
 	"github.com/firnlog/firn/cluster/link/copier"
-	"github.com/firnlog/firn/cluster/link/latest"
 	"github.com/firnlog/firn/cluster/link/source"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/node/base"
@@ -15,6 +15,6 @@ func newCopier(b *base.Base, replicas *replica.Manager, clientFor func(*image.Li
 	})
 }
 
-func newLatestGate(b *base.Base, p *partitions) *latest.Gate {
-	return latest.New(latest.Options{Image: b.Meta.Image, Source: p.sourceOf, Reports: p.copier.Reports})
+func newLatestGate(b *base.Base, p *partitions) *link.LatestGate {
+	return link.NewLatestGate(link.LatestGateOptions{Image: b.Meta.Image, Source: p.sourceOf, Reports: p.copier.Reports})
 }

@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"github.com/firnlog/firn/broker/group"
+	"github.com/firnlog/firn/cluster/link"
 	"github.com/firnlog/firn/cluster/link/groups"
-	"github.com/firnlog/firn/cluster/link/security"
 	"github.com/firnlog/firn/cluster/link/source"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/image"
@@ -24,8 +24,8 @@ func newLinkGroups(b *base.Base, p *partitions) *groups.Follower {
 	})
 }
 
-func newLinkSecurity(b *base.Base, p *partitions) security.Copier {
-	return security.Copier{Logger: b.Logger, Metadata: b.Meta, Source: p.sourceOf, Policy: b.Config.Authorization}
+func newLinkSecurity(b *base.Base, p *partitions) link.SecurityCopier {
+	return link.SecurityCopier{Logger: b.Logger, Metadata: b.Meta, Source: p.sourceOf, Policy: b.Config.Authorization}
 }
 
 // RestoreCopiedOffsets restores the committed offsets that a link had copied from its source for the group id. n must

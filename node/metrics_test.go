@@ -9,8 +9,8 @@ import (
 	pebblevfs "github.com/cockroachdb/pebble/v2/vfs"
 
 	adminmetrics "github.com/firnlog/firn/admin/metrics"
-	"github.com/firnlog/firn/internal/golden"
-	"github.com/firnlog/firn/internal/released"
+	"github.com/firnlog/firn/internal/testing/golden"
+	"github.com/firnlog/firn/internal/testing/released"
 )
 
 const metricsGolden = "testdata/metrics.golden"

@@ -38,7 +38,6 @@ import (
 	"github.com/firnlog/firn/tiering/erase"
 	"github.com/firnlog/firn/tiering/merge"
 	"github.com/firnlog/firn/tiering/objectstore"
-	"github.com/firnlog/firn/tiering/repack"
 	"github.com/firnlog/firn/tiering/repair"
 	"github.com/firnlog/firn/tiering/restore"
 )
@@ -62,7 +61,7 @@ type partitions struct {
 	scrubber     *storage.Scrubber
 	cleaner      *compaction.Cleaner
 	merger       *merge.Merger // merges small remote segments
-	repacker     *repack.Repacker
+	repacker     *merge.Repacker
 	repairer     *repair.Repairer
 	eraser       *erase.Eraser
 	backup       *backup.Service
@@ -211,8 +210,8 @@ func newPeers(b *base.Base, deps Dependencies) *peers.Client {
 }
 
 // newRewriters creates the merger and the repacker, which rewrite remote segments without changing their records.
-func newRewriters(b *base.Base, h *history, tiered func() []merge.Partition) (*merge.Merger, *repack.Repacker) {
-	return newMerger(b, h, tiered), repack.New(repack.Options{
+func newRewriters(b *base.Base, h *history, tiered func() []merge.Partition) (*merge.Merger, *merge.Repacker) {
+	return newMerger(b, h, tiered), merge.NewRepacker(merge.RepackOptions{
 		Logger: b.Logger, BrokerID: b.Config.NodeID, Bucket: h.bucket, Metadata: b.Meta, Heavy: b.Heavy,
 		Manifests: h.tier.Manifests(), Rewriter: h.rewriter, Packer: h.packer, Partitions: tiered,
 	})

@@ -3,13 +3,11 @@ package node
 import (
 	"context"
 
-	"github.com/firnlog/firn/admin/attachments"
 	"github.com/firnlog/firn/admin/health"
 	"github.com/firnlog/firn/admin/hidden"
 	adminhistory "github.com/firnlog/firn/admin/history"
-	"github.com/firnlog/firn/admin/overview"
+	"github.com/firnlog/firn/admin/routes"
 	"github.com/firnlog/firn/admin/survey"
-	"github.com/firnlog/firn/admin/topics"
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/cluster/registration"
 	"github.com/firnlog/firn/internal/kafka"
@@ -23,13 +21,13 @@ import (
 // other nodes.
 type reports struct {
 	leaders    *survey.Leaders
-	attached   *attachments.API
+	attached   *routes.Attachments
 	tier       *adminhistory.Tier
 	pack       *adminhistory.Pack
 	drop       *adminhistory.Drop
-	compaction topics.Compaction
+	compaction routes.Compaction
 	hidden     *hidden.Records
-	health     *overview.Health
+	health     *routes.Health
 	watch      *survey.Watch
 	occupants  *occupantWatch
 }
@@ -47,7 +45,7 @@ func newReports(b *base.Base, h *history, p *partitions) reports {
 		},
 	}
 	_, class := objectstore.SplitClass(cfg.ObjectStore)
-	attached := &attachments.API{
+	attached := &routes.Attachments{
 		Client: attach.Client{Controller: b.Meta}, Pending: h.configured.Pending, Endpoints: attachEndpoints(b),
 	}
 	b.Registerer.MustRegister(attached.Collector())
@@ -65,14 +63,14 @@ func newReports(b *base.Base, h *history, p *partitions) reports {
 		drop: &adminhistory.Drop{
 			Image: b.Meta.Image, CatchUp: b.Meta.CatchUp, Brokers: p.questions, Replicas: p.replicas,
 		},
-		compaction: topics.Compaction{Cleaner: p.cleaner, Brokers: p.questions, Image: b.Meta.Image},
+		compaction: routes.Compaction{Cleaner: p.cleaner, Brokers: p.questions, Image: b.Meta.Image},
 		hidden: &hidden.Records{
 			Metadata: b.Meta, Layers: b.Layers, Brokers: p.questions, Manifests: h.tier.Manifests(),
 			RetainedFrom: func(ctx context.Context, tp kafka.TopicPartition, ms, bytes int64) (int64, error) {
 				return p.upkeep.RetainedFrom(ctx, tp, ms, bytes, b.Now().UnixMilli())
 			},
 		},
-		health: &overview.Health{
+		health: &routes.Health{
 			Nodes: nodes, Risks: risks, Cordoned: (*image.Image).Cordoned, BrokerListener: cfg.Quorum.BrokerListener,
 			OwnLevel: b.KnownLevel(), Attachments: attached.Describe, Layers: b.Layers,
 		},

@@ -3,7 +3,7 @@ package node
 import (
 	"context"
 
-	"github.com/firnlog/firn/admin/overview"
+	"github.com/firnlog/firn/admin/routes"
 	"github.com/firnlog/firn/metastore/image"
 )
 
@@ -61,7 +61,7 @@ func (n *Node) run() {
 	parts.Run("health", p.reports.watch.Run)
 	// A dedicated controller may lack the listener name and credentials to query brokers, and would report them as silent.
 	checks := func() bool { return isBroker(&b.Config) && n.ready.Load() }
-	healthMetrics := overview.NewHealthMetrics(p.reports.health, checks)
+	healthMetrics := routes.NewHealthMetrics(p.reports.health, checks)
 	b.Registerer.MustRegister(healthMetrics)
 	parts.Run("health metrics", healthMetrics.Run)
 	parts.Run("rebalancing", p.rebalancer.Run)

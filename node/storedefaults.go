@@ -16,8 +16,8 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/node/base"
 	"github.com/firnlog/firn/node/lifecycle"
-	"github.com/firnlog/firn/tiering/marker"
 	"github.com/firnlog/firn/tiering/objectstore"
+	"github.com/firnlog/firn/tiering/owner"
 )
 
 const (
@@ -35,7 +35,7 @@ const (
 // is new, was upgraded, or got its store later.
 type storeDefaults struct {
 	base      *base.Base
-	proof     *marker.Proof
+	proof     *owner.Proof
 	unguarded objectstore.Bucket
 	verified  bool
 }
@@ -62,7 +62,7 @@ func (s *storeDefaults) start(ctx context.Context, parts *lifecycle.Parts) {
 		for ; ; err = s.apply(ctx) {
 			var again <-chan time.Time
 			switch {
-			case errors.Is(err, marker.ErrOtherStore): // only a restart with another URL helps
+			case errors.Is(err, owner.ErrOtherStore): // only a restart with another URL helps
 				s.base.Logger.Error("failed to verify the object store, so the continuous backup and tiered storage are not "+
 					"enabled by default", "err", err)
 			case err != nil: // the health report shows an outage of the store or the quorum

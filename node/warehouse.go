@@ -9,7 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/firnlog/firn/admin/call"
-	"github.com/firnlog/firn/admin/warehouse"
+	"github.com/firnlog/firn/admin/routes"
 	"github.com/firnlog/firn/node/base"
 	"github.com/firnlog/firn/node/config"
 	"github.com/firnlog/firn/tiering/objectstore"
@@ -19,7 +19,7 @@ import (
 // warehouseRoutes returns the routes of the read-only Iceberg catalog.
 func warehouseRoutes(b *base.Base, h *history, deps Dependencies) []call.Route {
 	location := warehouseOf(&b.Config)
-	return warehouse.Routes(b.Meta.Image, location, func(ctx context.Context) (objectstore.Bucket, func() error, error) {
+	return routes.Warehouse(b.Meta.Image, location, func(ctx context.Context) (objectstore.Bucket, func() error, error) {
 		switch export := b.Config.Export; {
 		case httpSkipsLogins(b): // table metadata would reveal the field names of records
 			return nil, nil, call.Reject(http.StatusForbidden, "this listener serves no tables, because it accepts remote "+

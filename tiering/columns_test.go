@@ -13,7 +13,7 @@ import (
 	"github.com/firnlog/firn/internal/vfs"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
-	"github.com/firnlog/firn/tiering/repack"
+	"github.com/firnlog/firn/tiering/merge"
 )
 
 // sealEvents uploads a segment of JSON events in batches of ten.
@@ -83,7 +83,7 @@ func TestPackingConvertsHistoryToColumnsAndAdvisesAgainstZstd(t *testing.T) {
 		batches, before := b.readAll(0), b.tierState().Bytes
 		r := b.repacker(keptForEver(), nil)
 		topic, _ := b.meta.Image().TopicByID(testTopic)
-		estimate := get[repack.Estimate](t)(r.Estimate(t.Context(), topic))
+		estimate := get[merge.PackEstimate](t)(r.Estimate(t.Context(), topic))
 		must(t, r.Start(testTopic, 0))
 		b.sleep(time.Minute)
 		b.expectCodecs("cccz")
@@ -97,13 +97,13 @@ func TestPackingConvertsHistoryToColumnsAndAdvisesAgainstZstd(t *testing.T) {
 			t.Errorf("%d plain bytes were read; the estimate was %+v", plain, estimate)
 		}
 		topic, _ = b.meta.Image().TopicByID(testTopic)
-		advice := get[repack.Advice](t)(r.Advise(t.Context(), topic))
+		advice := get[merge.PackAdvice](t)(r.Advise(t.Context(), topic))
 		if advice.Codec != record.Zstd || advice.RecodedBytes == 0 || advice.RecodedBytes > advice.Bytes/2 {
 			t.Errorf("the advice is %+v", advice)
 		}
 		linked := *topic
 		linked.Link = &image.TopicLink{State: image.LinkCopying}
-		if advice = get[repack.Advice](t)(r.Advise(t.Context(), &linked)); advice.Bytes > 0 {
+		if advice = get[merge.PackAdvice](t)(r.Advise(t.Context(), &linked)); advice.Bytes > 0 {
 			t.Errorf("a link never recompresses, but the advice is %+v", advice)
 		}
 		b.expectSame(batches)

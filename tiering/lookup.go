@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/query/skip"
 	"github.com/firnlog/firn/internal/settings"
-	"github.com/firnlog/firn/internal/skip"
 	"github.com/firnlog/firn/tiering/segment"
 )
 

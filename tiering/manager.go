@@ -11,8 +11,8 @@ import (
 
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/query/skip"
 	"github.com/firnlog/firn/internal/retry"
-	"github.com/firnlog/firn/internal/skip"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/fetch"

@@ -28,7 +28,6 @@ import (
 	"github.com/firnlog/firn/tiering/objectstore"
 	"github.com/firnlog/firn/tiering/objectstore/objectstoretest"
 	"github.com/firnlog/firn/tiering/pack"
-	"github.com/firnlog/firn/tiering/repack"
 	"github.com/firnlog/firn/tiering/rewrite"
 	"github.com/firnlog/firn/tiering/segment"
 	"github.com/firnlog/firn/tiering/verify"
@@ -262,9 +261,9 @@ func TestMergesCountPlainBytesAndPackTheirResult(t *testing.T) {
 }
 
 // repacker returns a running repacker.
-func (b *broker) repacker(partition *mergeable, step func(string) error) *repack.Repacker {
+func (b *broker) repacker(partition *mergeable, step func(string) error) *merge.Repacker {
 	partition.config.RemotePack = true
-	r := repack.New(repack.Options{
+	r := merge.NewRepacker(merge.RepackOptions{
 		Logger: slog.New(slog.DiscardHandler), BrokerID: testBroker, Bucket: b.bucket, Metadata: b.meta,
 		Manifests: b.tier.Manifests(), Rewriter: b.rewriter(step), Packer: b.packer,
 		Partitions: func() []merge.Partition { return []merge.Partition{partition} },
@@ -284,7 +283,7 @@ func TestPackingOldObjectsKeepsTheirTailsAndSavesWhatWasEstimated(t *testing.T) 
 		batches, before, old := b.readAll(20), b.tierState().Bytes, b.tailAt(200)
 		r := b.repacker(keptForEver(), nil)
 		topic, _ := b.meta.Image().TopicByID(testTopic)
-		estimate := get[repack.Estimate](t)(r.Estimate(t.Context(), topic))
+		estimate := get[merge.PackEstimate](t)(r.Estimate(t.Context(), topic))
 		must(t, r.Start(testTopic, 0))
 		b.sleep(time.Minute)
 		b.expectVersions("2222222222221")
@@ -344,7 +343,7 @@ func TestPackingKeepsToItsRateAndCanBeStopped(t *testing.T) {
 		r := b.repacker(keptForEver(), nil)
 		must(t, r.Start(testTopic, int64(len(batches))/120)) // ten seconds for an object
 		b.sleep(25 * time.Second)
-		if err := r.Start(kafka.TopicID{9}, 0); !errors.Is(err, repack.ErrBusy) {
+		if err := r.Start(kafka.TopicID{9}, 0); !errors.Is(err, merge.ErrRepackerBusy) {
 			t.Errorf("another topic: %v", err)
 		}
 		r.Stop(testTopic)

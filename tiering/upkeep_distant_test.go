@@ -25,7 +25,6 @@ import (
 	"github.com/firnlog/firn/tiering/merge"
 	"github.com/firnlog/firn/tiering/objectstore"
 	"github.com/firnlog/firn/tiering/objectstore/objectstoretest"
-	"github.com/firnlog/firn/tiering/repack"
 	"github.com/firnlog/firn/tiering/segment"
 	"github.com/firnlog/firn/tiering/verify"
 )
@@ -234,7 +233,7 @@ func (u *upkept) tiered() (all []merge.Partition) {
 
 func (u *upkept) repack() time.Duration {
 	u.setPack("true")
-	r := repack.New(repack.Options{
+	r := merge.NewRepacker(merge.RepackOptions{
 		Logger: slog.New(slog.DiscardHandler), BrokerID: testBroker, Bucket: u.bucket, Metadata: u.meta,
 		Manifests: u.tier.Manifests(), Rewriter: u.rewriter(nil),
 		Partitions: u.tiered,

@@ -13,8 +13,8 @@ import (
 	"strings"
 
 	"github.com/firnlog/firn/broker/auth/acl"
-	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/jsonscan"
+	"github.com/firnlog/firn/internal/security/access"
 )
 
 const (

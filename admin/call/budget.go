@@ -5,8 +5,8 @@ import (
 	"io"
 	"net/http"
 
-	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/memory"
+	"github.com/firnlog/firn/internal/security/access"
 )
 
 // maxResponseCost caps the memory charged for a response, so that even a response larger than the memory limits can be

@@ -11,9 +11,9 @@ import (
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/broker/auth/acl"
 	"github.com/firnlog/firn/broker/auth/audit"
-	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/memory"
+	"github.com/firnlog/firn/internal/security/access"
 )
 
 // Kafka runs a request on a broker with the caller's ACLs and quotas, as if a Kafka client had sent it.

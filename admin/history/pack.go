@@ -16,7 +16,7 @@ import (
 	"github.com/firnlog/firn/internal/rpc"
 	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/image"
-	"github.com/firnlog/firn/tiering/repack"
+	"github.com/firnlog/firn/tiering/merge"
 )
 
 // Pack serves view.PathPack: the routes that pack (compress) a topic's existing remote segments.
@@ -24,12 +24,12 @@ type Pack struct {
 	Image    func() *image.Image
 	Layers   func(*image.Image) settings.BrokerLayers
 	Brokers  rpc.Brokers
-	Repacker *repack.Repacker // this broker's repacker
+	Repacker *merge.Repacker  // this broker's repacker
 	Prices   *settings.Prices // nil if no prices are configured
 }
 
 // packRPC starts or stops packing on a broker, and returns the broker's progress.
-const packRPC = rpc.Method[packRequest, repack.Progress](rpc.Pack)
+const packRPC = rpc.Method[packRequest, merge.PackProgress](rpc.Pack)
 
 type packRequest struct {
 	Topic          kafka.TopicID
@@ -71,7 +71,7 @@ func (p *Pack) Routes() []call.Route {
 
 // Serve registers the handler of packRPC.
 func (p *Pack) Serve() {
-	packRPC.Serve(p.Brokers, func(_ context.Context, request packRequest) (progress repack.Progress, err error) {
+	packRPC.Serve(p.Brokers, func(_ context.Context, request packRequest) (progress merge.PackProgress, err error) {
 		switch {
 		case request.Start:
 			err = p.Repacker.Start(request.Topic, request.BytesPerSecond)
@@ -102,7 +102,7 @@ func (p *Pack) startable(r *http.Request) (*image.Topic, error) {
 	}
 	cfg, err := settings.ResolveTopic(topic.Configs, p.Layers(p.Image()).Lookup)
 	if err == nil {
-		err = repack.CheckSettings(&cfg)
+		err = merge.CheckPackSettings(&cfg)
 	}
 	if err == nil {
 		err = p.checkIdle(r.Context(), topic)
@@ -122,7 +122,7 @@ func (p *Pack) estimate(r *http.Request, _ *call.Caller) (view.PackEstimate, err
 	if err != nil {
 		return view.PackEstimate{}, err
 	}
-	var found repack.Estimate
+	var found merge.PackEstimate
 	advice, err := p.Repacker.Advise(r.Context(), topic)
 	if err == nil && r.URL.Query().Get("advice") != "only" {
 		found, err = p.Repacker.Estimate(r.Context(), topic)
@@ -181,7 +181,7 @@ func (p *Pack) checkIdle(ctx context.Context, topic *image.Topic) error {
 	results := p.ask(ctx, topic, packRequest{})
 	for _, broker := range slices.Sorted(maps.Keys(results)) {
 		if other := results[broker].Response; other.Running && other.Topic != topic.ID {
-			return fmt.Errorf("broker %d: %w", broker, repack.ErrBusy)
+			return fmt.Errorf("broker %d: %w", broker, merge.ErrRepackerBusy)
 		}
 	}
 	return nil
@@ -190,7 +190,7 @@ func (p *Pack) checkIdle(ctx context.Context, topic *image.Topic) error {
 // ask sends request to every broker with a replica of the topic, not just the current leaders: a former leader may have
 // packed some partitions.
 func (p *Pack) ask(ctx context.Context, topic *image.Topic, request packRequest,
-) map[kafka.BrokerID]rpc.Result[repack.Progress] {
+) map[kafka.BrokerID]rpc.Result[merge.PackProgress] {
 	request.Topic = topic.ID
 	requests := map[kafka.BrokerID]packRequest{}
 	for _, partition := range topic.Partitions {
@@ -200,14 +200,14 @@ func (p *Pack) ask(ctx context.Context, topic *image.Topic, request packRequest,
 	}
 	ctx, cancel := context.WithTimeout(ctx, packTimeout)
 	defer cancel()
-	results := map[kafka.BrokerID]rpc.Result[repack.Progress]{}
+	results := map[kafka.BrokerID]rpc.Result[merge.PackProgress]{}
 	for _, result := range packRPC.CallEach(ctx, p.Brokers, requests) {
 		results[result.Broker] = result
 	}
 	return results
 }
 
-func sumPacking(topic *image.Topic, results map[kafka.BrokerID]rpc.Result[repack.Progress]) view.Packing {
+func sumPacking(topic *image.Topic, results map[kafka.BrokerID]rpc.Result[merge.PackProgress]) view.Packing {
 	sum, done := view.Packing{Topic: topic.Name, Silent: []int32{}}, map[int32]bool{}
 	for _, broker := range slices.Sorted(maps.Keys(results)) {
 		one := results[broker].Response

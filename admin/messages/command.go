@@ -8,7 +8,7 @@ import (
 
 	"github.com/firnlog/firn/admin/call"
 	"github.com/firnlog/firn/broker/record/selector"
-	"github.com/firnlog/firn/internal/records"
+	"github.com/firnlog/firn/internal/query/records"
 )
 
 // command returns the equivalent `firn consume` command for a POSIX shell, or "" if there is none.

@@ -15,9 +15,9 @@ import (
 	"github.com/firnlog/firn/admin/search"
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/broker/record/selector"
-	"github.com/firnlog/firn/internal/records"
+	"github.com/firnlog/firn/internal/query/records"
+	"github.com/firnlog/firn/internal/query/where"
 	"github.com/firnlog/firn/internal/schema"
-	"github.com/firnlog/firn/internal/where"
 )
 
 // explainTime is how long a download with an expression delays its response while nothing matches. It is below the

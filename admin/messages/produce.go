@@ -12,8 +12,8 @@ import (
 
 	"github.com/firnlog/firn/admin/call"
 	"github.com/firnlog/firn/admin/view"
-	"github.com/firnlog/firn/internal/access"
-	"github.com/firnlog/firn/internal/records"
+	"github.com/firnlog/firn/internal/query/records"
+	"github.com/firnlog/firn/internal/security/access"
 )
 
 func (s *service) produce(r *http.Request, c *call.Caller) (view.Produced, error) {

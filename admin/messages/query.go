@@ -13,7 +13,7 @@ import (
 
 	"github.com/firnlog/firn/broker/record/selector"
 	"github.com/firnlog/firn/internal/pattern"
-	"github.com/firnlog/firn/internal/records"
+	"github.com/firnlog/firn/internal/query/records"
 )
 
 const (

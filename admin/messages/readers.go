@@ -7,8 +7,8 @@ import (
 
 	"github.com/firnlog/firn/admin/call"
 	"github.com/firnlog/firn/broker/auth/acl"
-	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/limit"
+	"github.com/firnlog/firn/internal/security/access"
 )
 
 const (

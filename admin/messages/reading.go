@@ -16,9 +16,9 @@ import (
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/broker/auth/acl"
 	"github.com/firnlog/firn/broker/record/selector"
-	"github.com/firnlog/firn/internal/access"
+	"github.com/firnlog/firn/internal/query/where"
 	"github.com/firnlog/firn/internal/schema"
-	"github.com/firnlog/firn/internal/where"
+	"github.com/firnlog/firn/internal/security/access"
 	"github.com/firnlog/firn/metastore/image"
 )
 

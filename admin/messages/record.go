@@ -11,7 +11,7 @@ import (
 	"github.com/firnlog/firn/admin/call"
 	"github.com/firnlog/firn/admin/search"
 	"github.com/firnlog/firn/admin/view"
-	"github.com/firnlog/firn/internal/access"
+	"github.com/firnlog/firn/internal/security/access"
 )
 
 // record reads the record that the request path names.

@@ -9,7 +9,7 @@ import (
 	"github.com/firnlog/firn/admin/search"
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/internal/limit"
-	"github.com/firnlog/firn/internal/records"
+	"github.com/firnlog/firn/internal/query/records"
 )
 
 const (

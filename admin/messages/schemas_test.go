@@ -13,9 +13,9 @@ import (
 	"github.com/firnlog/firn/admin/call"
 	"github.com/firnlog/firn/admin/search"
 	"github.com/firnlog/firn/broker/auth/acl"
-	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/network"
 	"github.com/firnlog/firn/internal/schema"
+	"github.com/firnlog/firn/internal/security/access"
 	"github.com/firnlog/firn/metastore/image"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"github.com/firnlog/firn/admin/call"
 	"github.com/firnlog/firn/admin/view"
-	"github.com/firnlog/firn/internal/where"
+	"github.com/firnlog/firn/internal/query/where"
 )
 
 // compileWhere compiles the query's filters, and gives its expression the limits of a broker.

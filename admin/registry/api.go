@@ -9,10 +9,10 @@ import (
 
 	"github.com/firnlog/firn/admin/call"
 	"github.com/firnlog/firn/broker/registry"
-	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/schema"
 	"github.com/firnlog/firn/internal/schema/format"
 	"github.com/firnlog/firn/internal/schema/subjectname"
+	"github.com/firnlog/firn/internal/security/access"
 )
 
 const contentType = "application/vnd.schemaregistry.v1+json"

@@ -4,7 +4,7 @@ import (
 	"cmp"
 
 	"github.com/firnlog/firn/broker/registry"
-	"github.com/firnlog/firn/internal/access"
+	"github.com/firnlog/firn/internal/security/access"
 )
 
 func getConfig(r *request) (any, error) {

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/firnlog/firn/broker/registry"
-	"github.com/firnlog/firn/internal/access"
+	"github.com/firnlog/firn/internal/security/access"
 )
 
 // byID returns a version that the caller may read and that has the given id or GUID. It contacts the leader of _schemas

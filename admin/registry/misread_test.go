@@ -8,10 +8,10 @@ import (
 	"testing"
 
 	"github.com/firnlog/firn/broker/registry"
-	"github.com/firnlog/firn/internal/defect"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/schema"
 	"github.com/firnlog/firn/internal/settings"
+	"github.com/firnlog/firn/internal/testing/defect"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/table/export"
 )

@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/firnlog/firn/broker/registry"
-	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/schema/subjectname"
+	"github.com/firnlog/firn/internal/security/access"
 )
 
 // permission authorizes a request before the route's handler runs. Every route has one.

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/firnlog/firn/internal/released"
+	"github.com/firnlog/firn/internal/testing/released"
 )
 
 // Serializers and scripts call these routes of the registry's listener.

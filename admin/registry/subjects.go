@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/firnlog/firn/broker/registry"
-	"github.com/firnlog/firn/internal/access"
+	"github.com/firnlog/firn/internal/security/access"
 )
 
 func listSubjects(r *request) (any, error) {

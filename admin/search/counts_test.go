@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"pgregory.net/rapid"
 
-	"github.com/firnlog/firn/internal/where"
+	"github.com/firnlog/firn/internal/query/where"
 )
 
 func TestPagesCountEachRecordOnce(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/firnlog/firn/internal/records"
+	"github.com/firnlog/firn/internal/query/records"
 )
 
 func TestHistogramCountsTimestampsInAnyOrder(t *testing.T) {

@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/firnlog/firn/internal/brokerinfo"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/tagged"
 	"github.com/firnlog/firn/metastore/image"
 )
 
@@ -143,8 +143,8 @@ func (l *Leaders) offsets(ctx context.Context, partitions []int32, timestamp int
 		for _, topic := range response.(*kmsg.ListOffsetsResponse).Topics {
 			for _, answer := range topic.Partitions {
 				if i, ok := asked.take(answer.Partition); ok {
-					listed[i] = Listed{Offset: answer.Offset, Err: errorOf(answer.ErrorCode), skips: brokerinfo.SkipsIn(&answer)}
-					listed[i].answer = brokerinfo.AnswerIn(&answer)
+					listed[i] = Listed{Offset: answer.Offset, Err: errorOf(answer.ErrorCode), skips: tagged.SkipsIn(&answer)}
+					listed[i].answer = tagged.AnswerIn(&answer)
 				}
 			}
 		}

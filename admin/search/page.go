@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/firnlog/firn/internal/records"
-	"github.com/firnlog/firn/internal/where"
+	"github.com/firnlog/firn/internal/query/records"
+	"github.com/firnlog/firn/internal/query/where"
 )
 
 // Order is the sort direction of a page.

@@ -11,8 +11,8 @@ import (
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/internal/heavy"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/query/skip"
 	"github.com/firnlog/firn/internal/retry"
-	"github.com/firnlog/firn/internal/skip"
 )
 
 // Log reads a topic with one caller's permissions. It is safe for concurrent use, and returns one result per partition

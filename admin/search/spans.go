@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/firnlog/firn/internal/kafka"
-	"github.com/firnlog/firn/internal/records"
+	"github.com/firnlog/firn/internal/query/records"
 	"github.com/firnlog/firn/metastore/command"
 )
 

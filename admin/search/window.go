@@ -7,11 +7,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/firnlog/firn/internal/brokerinfo"
 	"github.com/firnlog/firn/internal/heavy"
 	"github.com/firnlog/firn/internal/limit"
-	"github.com/firnlog/firn/internal/records"
-	"github.com/firnlog/firn/internal/skip"
+	"github.com/firnlog/firn/internal/query/records"
+	"github.com/firnlog/firn/internal/query/skip"
+	"github.com/firnlog/firn/internal/tagged"
 )
 
 // Narrow looks up the offset ranges that contain no records in the time window, or that the topic's index rules out for
@@ -72,7 +72,7 @@ type timeIndex struct {
 func (x timeIndex) ListOffset(ctx context.Context, timestamp int64, query *skip.Query) (int64, skip.List, error) {
 	listed := x.log.offsets(ctx, []int32{x.partition}, timestamp, func(p *kmsg.ListOffsetsRequestTopicPartition) {
 		if query != nil {
-			brokerinfo.AskSkips(p, *query)
+			tagged.AskSkips(p, *query)
 		}
 	})[0]
 	return listed.Offset, listed.skips, listed.Err
@@ -81,7 +81,7 @@ func (x timeIndex) ListOffset(ctx context.Context, timestamp int64, query *skip.
 // Lookup implements records.Index. Without a leader it rules out nothing, and the scan waits for the election.
 func (x timeIndex) Lookup(ctx context.Context, lookup skip.Lookup) (skip.Answer, error) {
 	listed := x.log.offsets(ctx, []int32{x.partition}, Earliest, func(p *kmsg.ListOffsetsRequestTopicPartition) {
-		brokerinfo.AskLookup(p, lookup)
+		tagged.AskLookup(p, lookup)
 	})[0]
 	if errors.Is(listed.Err, ErrNoLeader) {
 		return skip.Answer{}, nil

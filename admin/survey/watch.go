@@ -21,7 +21,6 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering"
 	"github.com/firnlog/firn/tiering/checkpoint"
-	"github.com/firnlog/firn/tiering/marker"
 	"github.com/firnlog/firn/tiering/owner"
 	"github.com/firnlog/firn/tiering/verify"
 )
@@ -71,7 +70,7 @@ type Watch struct {
 	Verifier    *verify.Verifier
 	Checkpoints *checkpoint.Writer
 	Guard       *owner.Guard
-	Proof       *marker.Proof
+	Proof       *owner.Proof
 	Tables      func() []tables.Status
 	// KeptForTables returns the bytes that retention would remove if the topics' tables had them.
 	KeptForTables func() map[kafka.TopicPartition]int64

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/firnlog/firn/internal/released"
+	"github.com/firnlog/firn/internal/testing/released"
 )
 
 // documents are what the HTTP API answers with and takes, field by field.

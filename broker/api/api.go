@@ -19,12 +19,12 @@ import (
 	"github.com/firnlog/firn/broker/share"
 	"github.com/firnlog/firn/broker/txn"
 	"github.com/firnlog/firn/broker/wire"
-	"github.com/firnlog/firn/internal/brokerinfo"
 	"github.com/firnlog/firn/internal/httpaddr"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/limit"
 	"github.com/firnlog/firn/internal/memory"
 	"github.com/firnlog/firn/internal/settings"
+	"github.com/firnlog/firn/internal/tagged"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 )
@@ -69,7 +69,7 @@ type Options struct {
 	// ReloadTLS reads the key store and trust store of a listener again, or of all listeners for "". It may be nil.
 	ReloadTLS func(listener string) error
 	// FindProbe looks for the probe of a drill in the object store. It may be nil.
-	FindProbe func(context.Context, kafka.UUID) brokerinfo.Sighting
+	FindProbe func(context.Context, kafka.UUID) tagged.Sighting
 	// Memory is the node's memory budget. If it is nil, no request waits for memory.
 	Memory *memory.Budget
 	// Quotas enforces client quotas. Nil disables them.

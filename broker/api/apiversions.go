@@ -6,8 +6,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn/broker/wire"
-	"github.com/firnlog/firn/internal/brokerinfo"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/tagged"
 )
 
 // apiVersions serves ApiVersions v0–v5. A request with a higher version gets a v0 response with UNSUPPORTED_VERSION and
@@ -41,9 +41,9 @@ func (h *Handlers) apiVersions(_ context.Context, req *wire.Request) wire.Reply 
 			ApiKey: served.Key, MinVersion: served.Min, MaxVersion: served.Max,
 		})
 	}
-	if probe, asked := brokerinfo.ProbeAsked(request); asked && request.ClusterID != nil && h.options.FindProbe != nil {
+	if probe, asked := tagged.ProbeAsked(request); asked && request.ClusterID != nil && h.options.FindProbe != nil {
 		return later(req, func(ctx context.Context) kmsg.Response {
-			brokerinfo.TellSighting(resp, h.options.FindProbe(ctx, probe))
+			tagged.TellSighting(resp, h.options.FindProbe(ctx, probe))
 			return resp
 		})
 	}

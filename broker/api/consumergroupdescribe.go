@@ -5,8 +5,8 @@ import (
 
 	"github.com/firnlog/firn/broker/auth/acl"
 	"github.com/firnlog/firn/broker/wire"
-	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/security/access"
 )
 
 // consumerGroupDescribe serves ConsumerGroupDescribe v0–v1 (KIP-848): consumer groups with their members' current and

@@ -5,7 +5,7 @@ import (
 
 	"github.com/firnlog/firn/broker/auth/acl"
 	"github.com/firnlog/firn/broker/wire"
-	"github.com/firnlog/firn/internal/access"
+	"github.com/firnlog/firn/internal/security/access"
 )
 
 // consumerGroupHeartbeat serves ConsumerGroupHeartbeat v0–v1, which handles membership and assignment in the consumer

@@ -5,8 +5,8 @@ import (
 
 	"github.com/firnlog/firn/broker/auth/acl"
 	"github.com/firnlog/firn/broker/wire"
-	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/security/access"
 )
 
 // deleteGroups serves DeleteGroups v0–v3: it deletes empty groups and their offsets. v3 adds an error message field,

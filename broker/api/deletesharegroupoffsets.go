@@ -7,8 +7,8 @@ import (
 
 	"github.com/firnlog/firn/broker/auth/acl"
 	"github.com/firnlog/firn/broker/wire"
-	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/security/access"
 )
 
 // deleteShareGroupOffsets serves DeleteShareGroupOffsets v0, which deletes an empty share group's offsets for all

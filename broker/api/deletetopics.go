@@ -11,10 +11,10 @@ import (
 	"github.com/firnlog/firn/broker/auth/acl"
 	"github.com/firnlog/firn/broker/auth/audit"
 	"github.com/firnlog/firn/broker/wire"
-	"github.com/firnlog/firn/internal/access"
-	"github.com/firnlog/firn/internal/brokerinfo"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/security/access"
 	"github.com/firnlog/firn/internal/settings"
+	"github.com/firnlog/firn/internal/tagged"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 )
@@ -40,7 +40,7 @@ func (h *Handlers) deleteTopics(req *wire.Request, request *kmsg.DeleteTopicsReq
 				continue // a duplicate that already has its result
 			}
 			result := h.deleteTopic(ctx, who, img, &request.Topics[i], named[key] > 1)
-			if brokerinfo.Asked(&request.UnknownTags) {
+			if tagged.Asked(&request.UnknownTags) {
 				h.addUndo(&result)
 			}
 			resp.Topics = append(resp.Topics, result)
@@ -56,9 +56,9 @@ func (h *Handlers) addUndo(result *kmsg.DeleteTopicsResponseTopic) {
 	switch deleted, found := h.options.Metadata.Image().Deleted(result.TopicID); {
 	case !found:
 	case deleted.Kept:
-		brokerinfo.AddUndo(result, brokerinfo.Forever)
+		tagged.AddUndo(result, tagged.Forever)
 	default:
-		brokerinfo.AddUndo(result, deleted.LeftMs(h.options.Metadata.ElapsedMs()))
+		tagged.AddUndo(result, deleted.LeftMs(h.options.Metadata.ElapsedMs()))
 	}
 }
 

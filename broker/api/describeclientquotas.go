@@ -9,8 +9,8 @@ import (
 
 	"github.com/firnlog/firn/broker/quota"
 	"github.com/firnlog/firn/broker/wire"
-	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/security/access"
 )
 
 // describeClientQuotas serves DescribeClientQuotas v0–v1 (KIP-546).

@@ -5,9 +5,9 @@ import (
 
 	"github.com/firnlog/firn/broker/auth/audit"
 	"github.com/firnlog/firn/broker/wire"
-	"github.com/firnlog/firn/internal/brokerinfo"
 	"github.com/firnlog/firn/internal/httpaddr"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/tagged"
 )
 
 // authorizedOperationsUnknown is Kafka's value for authorized operations that were not requested or are unknown.
@@ -66,8 +66,8 @@ func (h *Handlers) describeCluster(req *wire.Request, request *kmsg.DescribeClus
 			listener.RegistryFor(host, audit.AddressOf(req.Conn.Local), audit.AddressOf(req.Conn.Remote)).TellRegistry(resp)
 		}
 	}
-	if brokerinfo.Asked(&request.UnknownTags) {
-		status := brokerinfo.Status{Broker: h.options.BrokerID}
+	if tagged.Asked(&request.UnknownTags) {
+		status := tagged.Status{Broker: h.options.BrokerID}
 		if h.options.MetadataAge != nil {
 			status.MetadataAge = h.options.MetadataAge()
 		}

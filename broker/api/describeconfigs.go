@@ -8,10 +8,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn/broker/wire"
-	"github.com/firnlog/firn/internal/access"
-	"github.com/firnlog/firn/internal/brokerinfo"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/security/access"
 	"github.com/firnlog/firn/internal/settings"
+	"github.com/firnlog/firn/internal/tagged"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 )
@@ -40,7 +40,7 @@ func (h *Handlers) describeConfigs(req *wire.Request, request *kmsg.DescribeConf
 			entries, err = h.entries(img, command.ResourceType(asked.ResourceType), asked.ResourceName)
 		}
 		ofCluster := asked.ResourceType == kmsg.ConfigResourceTypeBroker && asked.ResourceName == ""
-		wantsKept := brokerinfo.Asked(&asked.UnknownTags) // clients that split a request by broker drop its own tags
+		wantsKept := tagged.Asked(&asked.UnknownTags) // clients that split a request by broker drop its own tags
 		if err == nil && ofCluster && wantsKept {
 			entries = append(entries, settings.DescribeKept(h.options.Layers(img))...)
 		}
@@ -57,7 +57,7 @@ func (h *Handlers) describeConfigs(req *wire.Request, request *kmsg.DescribeConf
 			}
 			config := describedConfig(&entries[j], request)
 			if wantsKept && entries[j].KeptFrom != "" {
-				brokerinfo.AddKeptFrom(&config, entries[j].KeptFrom)
+				tagged.AddKeptFrom(&config, entries[j].KeptFrom)
 			}
 			result.Configs = append(result.Configs, config)
 		}

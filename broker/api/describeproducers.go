@@ -5,8 +5,8 @@ import (
 
 	"github.com/firnlog/firn/broker/auth/acl"
 	"github.com/firnlog/firn/broker/wire"
-	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/security/access"
 )
 
 // describeProducers serves DescribeProducers v0 (KIP-664), which returns the producer state of the requested

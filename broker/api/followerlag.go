@@ -2,13 +2,13 @@ package api
 
 import (
 	"github.com/firnlog/firn/broker/replica"
-	"github.com/firnlog/firn/internal/brokerinfo"
+	"github.com/firnlog/firn/internal/tagged"
 )
 
 // followersOf returns the lag of a partition's followers for ListOffsets.
-func followersOf(p *replica.Partition) (followers []brokerinfo.Follower) {
+func followersOf(p *replica.Partition) (followers []tagged.Follower) {
 	for _, lag := range p.FollowerLags() {
-		follower := brokerinfo.Follower{
+		follower := tagged.Follower{
 			Broker: int32(lag.Follower), EndOffset: lag.EndOffset, Records: lag.Records, Millis: -1,
 		}
 		if lag.Time >= 0 {

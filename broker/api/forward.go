@@ -14,9 +14,9 @@ import (
 
 	"github.com/firnlog/firn/broker/auth/acl"
 	"github.com/firnlog/firn/broker/wire"
-	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/buildinfo"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/security/access"
 	"github.com/firnlog/firn/metastore/command"
 )
 

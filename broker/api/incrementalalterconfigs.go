@@ -12,8 +12,8 @@ import (
 
 	"github.com/firnlog/firn/broker/auth/audit"
 	"github.com/firnlog/firn/broker/wire"
-	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/security/access"
 	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/internal/wirestring"
 	"github.com/firnlog/firn/metastore/command"

@@ -5,7 +5,7 @@ import (
 
 	"github.com/firnlog/firn/broker/auth/acl"
 	"github.com/firnlog/firn/broker/wire"
-	"github.com/firnlog/firn/internal/access"
+	"github.com/firnlog/firn/internal/security/access"
 )
 
 // joinGroup serves JoinGroup v0–v9. v1 adds the rebalance timeout. From v4, a new member first receives its id and then

@@ -5,7 +5,7 @@ import (
 
 	"github.com/firnlog/firn/broker/auth/acl"
 	"github.com/firnlog/firn/broker/wire"
-	"github.com/firnlog/firn/internal/access"
+	"github.com/firnlog/firn/internal/security/access"
 )
 
 // leaveGroup serves LeaveGroup v0–v5. From v3 on, a request can remove several members, and name static members by

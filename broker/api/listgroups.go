@@ -8,7 +8,7 @@ import (
 
 	"github.com/firnlog/firn/broker/auth/acl"
 	"github.com/firnlog/firn/broker/wire"
-	"github.com/firnlog/firn/internal/access"
+	"github.com/firnlog/firn/internal/security/access"
 )
 
 // listGroups serves ListGroups v0–v5, which lists the groups that this broker coordinates. v4 filters by state

@@ -13,10 +13,10 @@ import (
 	"github.com/firnlog/firn/broker/auth/acl"
 	"github.com/firnlog/firn/broker/replica"
 	"github.com/firnlog/firn/broker/wire"
-	"github.com/firnlog/firn/internal/access"
-	"github.com/firnlog/firn/internal/brokerinfo"
 	"github.com/firnlog/firn/internal/kafka"
-	"github.com/firnlog/firn/internal/watchdog"
+	"github.com/firnlog/firn/internal/security/access"
+	"github.com/firnlog/firn/internal/system/watchdog"
+	"github.com/firnlog/firn/internal/tagged"
 )
 
 // partitionsAtOnce is how many partitions of one request may wait for the object store at a time. It equals the
@@ -39,16 +39,16 @@ func (h *Handlers) listOffsets(req *wire.Request, request *kmsg.ListOffsetsReque
 	for i := range request.Topics {
 		for j := range request.Topics[i].Partitions {
 			asked := &request.Topics[i].Partitions[j]
-			if query, wanted := brokerinfo.SkipsAsked(asked); wanted {
+			if query, wanted := tagged.SkipsAsked(asked); wanted {
 				// Replace the tagged field with a copy: it aliases the request's buffer, which is reused before the lookup runs.
-				brokerinfo.AskSkips(asked, query)
+				tagged.AskSkips(asked, query)
 			}
 			if h.options.Audit.LogsReads() && asksLookup(*asked) {
 				if topic, found := h.options.Metadata.Image().TopicInfo(request.Topics[i].Topic); found {
 					h.auditRead(req.Conn, req.Key, topic.Name)
 				}
 			}
-			brokerinfo.DetachLookup(asked)
+			tagged.DetachLookup(asked)
 			p, err := h.partition(request.Topics[i].Topic, asked.Partition)
 			if err == nil && reachesToTheEnd(asked.Timestamp) && p.Behind() {
 				written.add(p, p.AwaitTarget())
@@ -133,12 +133,12 @@ func (h *Handlers) listAll(ctx context.Context, request *kmsg.ListOffsetsRequest
 }
 
 func asksSkips(partition *kmsg.ListOffsetsRequestTopicPartition) bool {
-	_, asked := brokerinfo.SkipsAsked(partition)
+	_, asked := tagged.SkipsAsked(partition)
 	return asked
 }
 
 func asksLookup(partition kmsg.ListOffsetsRequestTopicPartition) bool {
-	_, asked := brokerinfo.LookupAsked(&partition)
+	_, asked := tagged.LookupAsked(&partition)
 	return asked
 }
 
@@ -204,7 +204,7 @@ func (h *Handlers) listOne(ctx context.Context, request *kmsg.ListOffsetsRequest
 		CurrentLeaderEpoch: kafka.LeaderEpoch(asked.CurrentLeaderEpoch),
 		Isolation:          replica.Isolation(request.IsolationLevel),
 		Debugging:          request.ReplicaID == debuggingReplica,
-		Markers:            brokerinfo.MarkersAsked(asked),
+		Markers:            tagged.MarkersAsked(asked),
 	})
 	if err != nil {
 		lookUp.fail(request, err)
@@ -214,44 +214,44 @@ func (h *Handlers) listOne(ctx context.Context, request *kmsg.ListOffsetsRequest
 	}
 	result.Offset, result.Timestamp, result.LeaderEpoch = found.Offset, found.Timestamp, int32(found.Epoch)
 	h.addRetainedFrom(ctx, lookUp)
-	if query, wanted := brokerinfo.SkipsAsked(asked); wanted && found.Offset >= 0 {
+	if query, wanted := tagged.SkipsAsked(asked); wanted && found.Offset >= 0 {
 		skips, err := p.Skips(ctx, found.Offset, query)
 		if err != nil {
 			lookUp.fail(request, err)
 			return
 		}
-		brokerinfo.AddSkips(result, skips)
+		tagged.AddSkips(result, skips)
 	}
-	if lookup, wanted := brokerinfo.LookupAsked(asked); wanted {
-		lookup.Where = brokerinfo.ConditionAsked(asked)
+	if lookup, wanted := tagged.LookupAsked(asked); wanted {
+		lookup.Where = tagged.ConditionAsked(asked)
 		answer, err := p.Lookup(ctx, lookup)
 		if err != nil { // the client scans the rest, which may well be on the local disk
 			h.options.Logger.Debug("failed to look up the index",
 				"topic", p.TopicPartition().Topic, "partition", asked.Partition, "err", err)
 		}
-		brokerinfo.AddAnswer(result, answer)
+		tagged.AddAnswer(result, answer)
 	}
-	if !brokerinfo.Asked(&request.UnknownTags) {
+	if !tagged.Asked(&request.UnknownTags) {
 		return
 	}
-	brokerinfo.AddFollowers(result, followersOf(p))
+	tagged.AddFollowers(result, followersOf(p))
 	if asked.Timestamp == replica.TimestampEarliest && request.ReplicaID != debuggingReplica {
 		start, err := p.KeptStart(h.options.Metadata.ElapsedMs())
 		if err != nil {
 			lookUp.fail(request, err)
 			return
 		}
-		brokerinfo.AddKeptStart(result, start)
+		tagged.AddKeptStart(result, start)
 	}
 }
 
 // addRetainedFrom tells a command that asks what retention counts where retention would stop, if that is known.
 func (h *Handlers) addRetainedFrom(ctx context.Context, l offsetLookUp) {
-	if h.options.RetainedFrom == nil || l.asked.Timestamp < 0 || !brokerinfo.MarkersAsked(l.asked) {
+	if h.options.RetainedFrom == nil || l.asked.Timestamp < 0 || !tagged.MarkersAsked(l.asked) {
 		return
 	}
 	if start, err := h.options.RetainedFrom(ctx, l.partition.TopicPartition(), l.asked.Timestamp); err == nil {
-		brokerinfo.AddRetainedFrom(l.response, start)
+		tagged.AddRetainedFrom(l.response, start)
 	}
 }
 

@@ -12,9 +12,9 @@ import (
 	"github.com/firnlog/firn/broker/auth/acl"
 	"github.com/firnlog/firn/broker/txn"
 	"github.com/firnlog/firn/broker/wire"
-	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/pattern"
+	"github.com/firnlog/firn/internal/security/access"
 )
 
 // listTransactions serves ListTransactions v0–v2, which lists the transactional ids that this broker coordinates. v1

@@ -8,9 +8,9 @@ import (
 
 	"github.com/firnlog/firn/broker/auth/acl"
 	"github.com/firnlog/firn/broker/wire"
-	"github.com/firnlog/firn/internal/access"
-	"github.com/firnlog/firn/internal/brokerinfo"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/security/access"
+	"github.com/firnlog/firn/internal/tagged"
 	"github.com/firnlog/firn/metastore/image"
 )
 
@@ -73,7 +73,7 @@ func (h *Handlers) metadataResponse(c caller, request *kmsg.MetadataRequest, con
 	} else {
 		resp.Topics = h.askedTopics(c, img, request, failed)
 	}
-	if brokerinfo.Asked(&request.UnknownTags) {
+	if tagged.Asked(&request.UnknownTags) {
 		markSources(img, resp.Topics)
 	}
 	if unlisted := h.unlisted(img, conn); len(unlisted) > 0 {
@@ -100,10 +100,10 @@ func markSources(img *image.Image, topics []kmsg.MetadataResponseTopic) {
 	for i := range topics {
 		topic, _ := img.TopicInfoByID(topics[i].TopicID)
 		if attachment, found := img.Attachment(topic.Source); found && topics[i].ErrorCode == 0 {
-			brokerinfo.Source{Cluster: topic.Source, Topic: attachment.SourceName(topic.Name)}.AddTo(&topics[i])
+			tagged.Source{Cluster: topic.Source, Topic: attachment.SourceName(topic.Name)}.AddTo(&topics[i])
 		}
 		if topic.Linked() && topics[i].ErrorCode == 0 {
-			brokerinfo.AddLink(&topics[i], topic.Link.Name, topic.Link.SourceCluster)
+			tagged.AddLink(&topics[i], topic.Link.Name, topic.Link.SourceCluster)
 		}
 	}
 }

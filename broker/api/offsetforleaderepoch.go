@@ -4,8 +4,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn/broker/wire"
-	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/security/access"
 )
 
 // offsetForLeaderEpoch serves OffsetForLeaderEpoch v2–v4 (KIP-101, KIP-320), which returns the end offset of a leader

@@ -5,7 +5,7 @@ import (
 
 	"github.com/firnlog/firn/broker/auth/acl"
 	"github.com/firnlog/firn/broker/wire"
-	"github.com/firnlog/firn/internal/access"
+	"github.com/firnlog/firn/internal/security/access"
 )
 
 // shareGroupHeartbeat serves ShareGroupHeartbeat v1 (KIP-932): membership and assignment of share groups.

@@ -8,7 +8,7 @@ import (
 	"github.com/firnlog/firn/broker/auth/acl"
 	"github.com/firnlog/firn/broker/wire"
 	"github.com/firnlog/firn/internal/kafka"
-	"github.com/firnlog/firn/internal/streamsinfo"
+	"github.com/firnlog/firn/internal/tagged"
 )
 
 // descriptionNotStored is the TopologyDescriptionStatus for a group without a stored description (KIP-1331). firn never
@@ -20,7 +20,7 @@ func (h *Handlers) streamsGroupDescribe(req *wire.Request, request *kmsg.Streams
 	if len(request.Groups) == 0 {
 		return now(req, kmsg.NewPtrStreamsGroupDescribeResponse())
 	}
-	c, withStatus := h.caller(req), streamsinfo.WantsStatus(request)
+	c, withStatus := h.caller(req), tagged.WantsStreamsStatus(request)
 	names, promised := h.describeEach(c, request.Groups,
 		func(name string) *promise { return h.options.Groups.StreamsDescribe(name, withStatus) },
 		func(err error) kmsg.Response {

@@ -10,8 +10,8 @@ import (
 	"github.com/firnlog/firn/broker/group/streams"
 	"github.com/firnlog/firn/broker/group/streams/topology"
 	"github.com/firnlog/firn/broker/wire"
-	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/security/access"
 	"github.com/firnlog/firn/metastore/image"
 )
 

@@ -5,7 +5,7 @@ import (
 
 	"github.com/firnlog/firn/broker/auth/acl"
 	"github.com/firnlog/firn/broker/wire"
-	"github.com/firnlog/firn/internal/access"
+	"github.com/firnlog/firn/internal/security/access"
 )
 
 // syncGroup serves SyncGroup v0–v5. v3 adds static membership, and v5 the protocol type and name (KIP-559).

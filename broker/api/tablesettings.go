@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/firnlog/firn/broker/auth/acl"
-	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/security/access"
 	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/image"
 )

@@ -12,8 +12,8 @@ import (
 	"github.com/firnlog/firn/broker/quota"
 	"github.com/firnlog/firn/broker/replica"
 	"github.com/firnlog/firn/broker/wire"
-	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/security/access"
 )
 
 // quotasOf returns the client quotas that apply to a request, or nil if there are none.

@@ -4,7 +4,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/firnlog/firn/internal/access"
+	"github.com/firnlog/firn/internal/security/access"
 )
 
 // meterID identifies a meter by quota key and entity. Under a default quota, the entity names the actual user, client

@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/firnlog/firn/internal/access"
+	"github.com/firnlog/firn/internal/security/access"
 	"github.com/firnlog/firn/metastore/image"
 )
 

@@ -1,6 +1,6 @@
 package quota
 
-import "github.com/firnlog/firn/internal/access"
+import "github.com/firnlog/firn/internal/security/access"
 
 // Use is the usage of a quota. For a default quota, it is that of the heaviest client.
 type Use struct {

@@ -11,7 +11,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/firnlog/firn/internal/golden"
+	"github.com/firnlog/firn/internal/testing/golden"
 )
 
 // Batches of another implementation keep their bytes, and only what is said about them is written anew.

@@ -14,8 +14,8 @@ import (
 
 	"github.com/firnlog/firn/broker/auth/login"
 	"github.com/firnlog/firn/broker/wire"
-	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/network"
+	"github.com/firnlog/firn/internal/security/access"
 	"github.com/firnlog/firn/metastore/image"
 )
 

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/firnlog/firn/broker/wire"
-	"github.com/firnlog/firn/internal/keystore/certtest"
 	"github.com/firnlog/firn/internal/network"
+	"github.com/firnlog/firn/internal/security/keystore/certtest"
 )
 
 // secured is a server with TLS, all of whose clients are User:tls.

@@ -8,8 +8,8 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/firnlog/firn/internal/defect"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/testing/defect"
 	"github.com/firnlog/firn/internal/vfs"
 )
 

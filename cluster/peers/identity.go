@@ -9,9 +9,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/firnlog/firn/internal/brokerinfo"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/rpc"
+	"github.com/firnlog/firn/internal/tagged"
 )
 
 // identifyTimeout limits the request that checks the cluster id and broker id on a new connection. A broker answers it
@@ -54,7 +54,7 @@ func (c *Client) newLine(socket net.Conn, to target, maxResponseBytes int64) *Li
 
 func (c *Client) identify(ctx context.Context, line *Line) error {
 	request := kmsg.NewPtrDescribeClusterRequest()
-	brokerinfo.Ask(&request.UnknownTags)
+	tagged.Ask(&request.UnknownTags)
 	response, err := line.Send(ctx, context.Background(), request, identifyTimeout)
 	if err != nil {
 		return err
@@ -63,7 +63,7 @@ func (c *Client) identify(ctx context.Context, line *Line) error {
 	if described.ClusterID != c.options.Image().ClusterID.String() {
 		return line.reached(fmt.Sprintf("a broker of cluster %.40q", described.ClusterID))
 	}
-	status, found := brokerinfo.StatusIn(described)
+	status, found := tagged.StatusIn(described)
 	switch {
 	case !found:
 		return line.reached("a broker that does not report its id")

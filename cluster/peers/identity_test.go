@@ -12,9 +12,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/firnlog/firn/internal/brokerinfo"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/rpc"
+	"github.com/firnlog/firn/internal/tagged"
 )
 
 // peer is the broker that accepts the connections of a test.
@@ -33,7 +33,7 @@ func (h *harness) identified(answer func([]byte, io.Writer)) func([]byte, io.Wri
 			response := kmsg.NewPtrDescribeClusterResponse()
 			response.ClusterID = h.peer.cluster.String()
 			if !h.peer.unnamed {
-				brokerinfo.Status{Broker: h.peer.id}.AddTo(response)
+				tagged.Status{Broker: h.peer.id}.AddTo(response)
 			}
 			frame = response.AppendTo(append(frame, 0))
 		default:

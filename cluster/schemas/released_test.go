@@ -3,7 +3,7 @@ package schemas
 import (
 	"testing"
 
-	"github.com/firnlog/firn/internal/released"
+	"github.com/firnlog/firn/internal/testing/released"
 )
 
 func TestReleasedRPCFieldsStay(t *testing.T) {

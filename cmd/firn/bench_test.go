@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/firnlog/firn/cmd/firn/cli"
-	"github.com/firnlog/firn/internal/golden"
+	"github.com/firnlog/firn/internal/testing/golden"
 )
 
 // figures are what no two runs have the same.

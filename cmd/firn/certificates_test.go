@@ -9,7 +9,7 @@ import (
 
 	node "github.com/firnlog/firn"
 	"github.com/firnlog/firn/cmd/firn/cli"
-	"github.com/firnlog/firn/internal/keystore/certtest"
+	"github.com/firnlog/firn/internal/security/keystore/certtest"
 )
 
 // startWithKeyStore runs a node with TLS on both listeners, and returns their addresses under the name localhost.

@@ -12,7 +12,7 @@ import (
 	"testing/iotest"
 
 	"github.com/firnlog/firn/cmd/firn/cli"
-	"github.com/firnlog/firn/internal/records"
+	"github.com/firnlog/firn/internal/query/records"
 )
 
 // fails runs a command line against the node that must fail, and returns what it says about that.

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/firnlog/firn/internal/golden"
+	"github.com/firnlog/firn/internal/testing/golden"
 )
 
 const (

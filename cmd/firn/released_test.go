@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/firnlog/firn/cmd/firn/cli"
-	"github.com/firnlog/firn/internal/released"
+	"github.com/firnlog/firn/internal/testing/released"
 )
 
 // Scripts call these command lines.

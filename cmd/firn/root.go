@@ -3,7 +3,6 @@ package main
 import (
 	"github.com/spf13/cobra"
 
-	"github.com/firnlog/firn/cmd/firn/acl"
 	"github.com/firnlog/firn/cmd/firn/bench"
 	"github.com/firnlog/firn/cmd/firn/broker"
 	"github.com/firnlog/firn/cmd/firn/cli"
@@ -19,7 +18,6 @@ import (
 	"github.com/firnlog/firn/cmd/firn/node"
 	"github.com/firnlog/firn/cmd/firn/produce"
 	"github.com/firnlog/firn/cmd/firn/profile"
-	"github.com/firnlog/firn/cmd/firn/quota"
 	"github.com/firnlog/firn/cmd/firn/reassign"
 	"github.com/firnlog/firn/cmd/firn/replay"
 	"github.com/firnlog/firn/cmd/firn/schemas"
@@ -28,7 +26,6 @@ import (
 	"github.com/firnlog/firn/cmd/firn/topic"
 	"github.com/firnlog/firn/cmd/firn/txn"
 	"github.com/firnlog/firn/cmd/firn/undo"
-	"github.com/firnlog/firn/cmd/firn/user"
 )
 
 // rootCommand builds the command tree. It uses no global state, so tests can build several.
@@ -67,8 +64,8 @@ func rootCommand() *cobra.Command {
 	addSection(root, "Manage and recover stored data",
 		tier.Command(node.TierCopyCommand(), node.TierAdoptCommand()), undo.Command(), erase.Command(),
 		node.RestoreCommand(), logfiles.Command())
-	addSection(root, "Control access", user.Command(), acl.Command(), quota.Command(), security.Command(),
-		profile.Command())
+	addSection(root, "Control access", security.UserCommand(), security.ACLCommand(), security.QuotaCommand(),
+		security.Command(), profile.Command())
 	addVersionFlag(root)
 	root.SetGlobalNormalizationFunc(cli.KafkaFlagNames)
 	// A failure prints only one line on stderr (see main.go), without usage text.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/firnlog/firn/cmd/firn/cli"
 	"github.com/firnlog/firn/cmd/firn/httpapi"
-	"github.com/firnlog/firn/internal/clientconfig"
+	"github.com/firnlog/firn/internal/security/clientconfig"
 )
 
 func TestTheConsoleShowsOnlyPermittedSchemas(t *testing.T) {

@@ -18,7 +18,7 @@ import (
 
 	node "github.com/firnlog/firn"
 	"github.com/firnlog/firn/cmd/firn/cli"
-	"github.com/firnlog/firn/internal/keystore/certtest"
+	"github.com/firnlog/firn/internal/security/keystore/certtest"
 )
 
 // secured is a node with ACLs and a listener of each protocol. The files of its clients lie in the working directory.

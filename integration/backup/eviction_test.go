@@ -11,7 +11,7 @@ import (
 
 	"github.com/firnlog/firn"
 	"github.com/firnlog/firn/integration/testbed"
-	"github.com/firnlog/firn/internal/defect"
+	"github.com/firnlog/firn/internal/testing/defect"
 	"github.com/firnlog/firn/tiering/objectstore/objectstoretest"
 )
 

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/firnlog/firn/internal/golden"
+	"github.com/firnlog/firn/internal/testing/golden"
 )
 
 const pageName = "../../docs/internals/client-tests.md"

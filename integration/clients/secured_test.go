@@ -19,7 +19,7 @@ import (
 
 	"github.com/firnlog/firn/integration/launch"
 	"github.com/firnlog/firn/integration/process"
-	"github.com/firnlog/firn/internal/keystore/certtest"
+	"github.com/firnlog/firn/internal/security/keystore/certtest"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/firnlog/firn/integration/process"
-	"github.com/firnlog/firn/internal/keystore/certtest"
+	"github.com/firnlog/firn/internal/security/keystore/certtest"
 )
 
 // adminSubject has parts that Go and Java print differently. It is the super user only if firn prints it as Java does.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/firnlog/firn/internal/golden"
+	"github.com/firnlog/firn/internal/testing/golden"
 )
 
 // difference is a way in which an answer may differ from Apache Kafka's. In patterns * stands for anything.

@@ -18,7 +18,7 @@ import (
 	"github.com/firnlog/firn/integration/machine"
 	"github.com/firnlog/firn/integration/testbed"
 	"github.com/firnlog/firn/internal/kafka"
-	"github.com/firnlog/firn/internal/streamsinfo"
+	"github.com/firnlog/firn/internal/tagged"
 )
 
 // streamsThread is a member of a streams group that aggregates the topic "in".
@@ -117,7 +117,7 @@ func TestStreamsGroupSurvivesFailoverAndRestore(t *testing.T) {
 		testbed.ExpectEqual(t, "after the failover", describe().Streams, before.Streams)
 		a.findCoordinator()
 		runThreads(c, 12, a) // b's session ends
-		testbed.ExpectEqual(t, "tasks", streamsinfo.TaskNames(a.active), []string{"0_0", "0_1", "1_0", "1_1"})
+		testbed.ExpectEqual(t, "tasks", tagged.TaskNames(a.active), []string{"0_0", "0_1", "1_0", "1_1"})
 
 		c.Begin(lost)
 		c.Sleep(3 * time.Minute)
@@ -129,7 +129,7 @@ func TestStreamsGroupSurvivesFailoverAndRestore(t *testing.T) {
 		a.findCoordinator()
 		a.beat(kafka.GroupIDNotFound)
 		runThreads(c, 4, a)
-		testbed.ExpectEqual(t, "tasks after the restore", len(streamsinfo.TaskNames(a.active)), 4)
+		testbed.ExpectEqual(t, "tasks after the restore", len(tagged.TaskNames(a.active)), 4)
 		testbed.ExpectEqual(t, "topics with offsets", describe().Summary.Topics, 1)
 	})
 }
@@ -152,15 +152,15 @@ func TestStreamsGroupInternalTopicsNeedMembersPermissionsAndQuota(t *testing.T) 
 		c.ChangeACLs(apitest.CreateACLs("ALLOW alice CREATE TOPIC app*"))
 		s.expectStatus("controller_mutation_rate")
 		runThreads(c, 10, s)
-		testbed.ExpectEqual(c.T, "tasks", len(streamsinfo.TaskNames(s.active)), 6)
+		testbed.ExpectEqual(c.T, "tasks", len(tagged.TaskNames(s.active)), 6)
 		for _, setting := range testbed.Try(c.Admin().DescribeTopicConfigs(c.Ctx(), s.group+"-changelog")).OrFail(c.T)[0].Configs {
 			if setting.Key == "cleanup.policy" {
 				testbed.ExpectEqual(c.T, setting.Key, setting.MaybeValue(), "compact")
 			}
 		}
-		s.send(streamsinfo.NewRequest(s.group))
+		s.send(tagged.NewStreamsRequest(s.group))
 		c.ChangeACLs(apitest.CreateACLs("DENY alice DESCRIBE TOPIC " + s.group + "-changelog"))
-		if denied := s.send(streamsinfo.NewRequest(s.group), kafka.TopicAuthorizationFailed).AppendTo(nil); strings.Contains(string(denied), "changelog") {
+		if denied := s.send(tagged.NewStreamsRequest(s.group), kafka.TopicAuthorizationFailed).AppendTo(nil); strings.Contains(string(denied), "changelog") {
 			c.Errorf("the response names the topic: %q", denied)
 		}
 	})

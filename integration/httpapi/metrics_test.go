@@ -16,7 +16,7 @@ import (
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/integration/machine"
 	"github.com/firnlog/firn/integration/testbed"
-	"github.com/firnlog/firn/internal/brokerinfo"
+	"github.com/firnlog/firn/internal/tagged"
 )
 
 func TestMetricsFollowReplicaFailureAndReturn(t *testing.T) {
@@ -161,9 +161,9 @@ func TestMetricsMeasureLagAtLeader(t *testing.T) {
 		request.Topics = []kmsg.ListOffsetsRequestTopic{{
 			Topic: "t", Partitions: []kmsg.ListOffsetsRequestTopicPartition{{Timestamp: -1, CurrentLeaderEpoch: -1}},
 		}}
-		brokerinfo.Ask(&request.UnknownTags)
+		tagged.Ask(&request.UnknownTags)
 		response := testbed.Try(request.RequestWith(c.Ctx(), c.Client().Broker(1))).OrFail(t)
-		followers := brokerinfo.FollowersIn(&response.Topics[0].Partitions[0])
+		followers := tagged.FollowersIn(&response.Topics[0].Partitions[0])
 		if len(followers) != 2 || followers[1].EndOffset != 20 || followers[1].Records != 7 || followers[1].Millis/1000 != 15 {
 			t.Errorf("the leader reports %+v", followers)
 		}
@@ -183,8 +183,8 @@ func TestMetricsReportStaleMetadataOnIsolatedNode(t *testing.T) {
 		gone := c.Others(c.Controller())[0]
 		age := func(id int) time.Duration {
 			request := kmsg.NewPtrDescribeClusterRequest()
-			brokerinfo.Ask(&request.UnknownTags)
-			status, _ := brokerinfo.StatusIn(testbed.Try(request.RequestWith(c.Ctx(), c.ClientOf(id).SeedBrokers()[0])).OrFail(t))
+			tagged.Ask(&request.UnknownTags)
+			status, _ := tagged.StatusIn(testbed.Try(request.RequestWith(c.Ctx(), c.ClientOf(id).SeedBrokers()[0])).OrFail(t))
 			return status.MetadataAge
 		}
 		c.Cut(gone)

@@ -17,12 +17,12 @@ import (
 
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/integration/testbed"
-	"github.com/firnlog/firn/internal/brokerinfo"
-	"github.com/firnlog/firn/internal/records"
+	"github.com/firnlog/firn/internal/query/records"
+	"github.com/firnlog/firn/internal/query/skip"
+	"github.com/firnlog/firn/internal/query/where"
 	"github.com/firnlog/firn/internal/schema"
 	"github.com/firnlog/firn/internal/schema/format"
-	"github.com/firnlog/firn/internal/skip"
-	"github.com/firnlog/firn/internal/where"
+	"github.com/firnlog/firn/internal/tagged"
 	"github.com/firnlog/firn/table/typed/typedtest"
 	"github.com/firnlog/firn/tiering/index"
 	"github.com/firnlog/firn/tiering/segment"
@@ -170,8 +170,8 @@ func (x *indexed) Get(_ context.Context, _ string, position int64, dst []byte) (
 
 func (x *indexed) Lookup(ctx context.Context, lookup skip.Lookup) (answer skip.Answer, err error) {
 	var request kmsg.ListOffsetsRequestTopicPartition
-	brokerinfo.AskLookup(&request, lookup)
-	lookup.Where = brokerinfo.ConditionAsked(&request)
+	tagged.AskLookup(&request, lookup)
+	lookup.Where = tagged.ConditionAsked(&request)
 	answer.Fields = skip.Fields{Writers: x.header.Writers, Used: lookup.Where.Within(x.header.Terms).Terms()}
 	answer.Skips, err = x.header.Skips(ctx, x, lookup)
 	return answer, err

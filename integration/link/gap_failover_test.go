@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/firnlog/firn/integration/machine"
-	"github.com/firnlog/firn/internal/defect"
+	"github.com/firnlog/firn/internal/testing/defect"
 )
 
 func TestGapIsTheSameOnAFormerLeaderThatReturnsLate(t *testing.T) { failOverBeforeAGap(t, "1") }

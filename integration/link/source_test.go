@@ -16,7 +16,7 @@ import (
 
 	"github.com/firnlog/firn/cluster/link/source"
 	"github.com/firnlog/firn/internal/kafka"
-	"github.com/firnlog/firn/internal/keystore/certtest"
+	"github.com/firnlog/firn/internal/security/keystore/certtest"
 	"github.com/firnlog/firn/metastore/image"
 )
 

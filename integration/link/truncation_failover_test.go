@@ -8,7 +8,7 @@ import (
 
 	"github.com/firnlog/firn/integration/machine"
 	"github.com/firnlog/firn/integration/testbed"
-	"github.com/firnlog/firn/internal/defect"
+	"github.com/firnlog/firn/internal/testing/defect"
 )
 
 // failOverAfterTruncation lets a leader replace "c d", which its source has lost, with "x y z". It then elects a follower

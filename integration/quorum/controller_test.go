@@ -17,7 +17,7 @@ import (
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/integration/machine"
 	"github.com/firnlog/firn/integration/testbed"
-	"github.com/firnlog/firn/internal/defect"
+	"github.com/firnlog/firn/internal/testing/defect"
 )
 
 // Controller and hung disk: elections continue for the other brokers.

@@ -16,8 +16,8 @@ import (
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/integration/machine"
 	"github.com/firnlog/firn/integration/testbed"
-	"github.com/firnlog/firn/internal/defect"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/testing/defect"
 	"github.com/firnlog/firn/tiering/segment"
 )
 

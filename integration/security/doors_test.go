@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/firnlog/firn/integration/testbed"
-	"github.com/firnlog/firn/internal/keystore/certtest"
+	"github.com/firnlog/firn/internal/security/keystore/certtest"
 )
 
 // The brokers' HTTP listeners are open to other machines, and the controller's own listener needs no login.

@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn/broker/api/apitest"
-	"github.com/firnlog/firn/internal/streamsinfo"
+	"github.com/firnlog/firn/internal/tagged"
 )
 
 const (
@@ -178,7 +178,7 @@ func (m *streamsMember) tasks() []string {
 	if !m.inSession() {
 		return nil
 	}
-	return streamsinfo.TaskNames(m.active)
+	return tagged.TaskNames(m.active)
 }
 
 // suspect fails the run soon, unless the group's records since a join may be lost, or a replaced coordinator may have

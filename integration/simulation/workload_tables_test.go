@@ -18,7 +18,7 @@ import (
 
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/internal/kafka"
-	"github.com/firnlog/firn/internal/records"
+	"github.com/firnlog/firn/internal/query/records"
 	"github.com/firnlog/firn/internal/vfs"
 	"github.com/firnlog/firn/table/export"
 	"github.com/firnlog/firn/table/iceberg"

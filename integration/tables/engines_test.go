@@ -11,7 +11,7 @@ import (
 
 	"github.com/firnlog/firn/integration/launch"
 	"github.com/firnlog/firn/integration/process"
-	"github.com/firnlog/firn/internal/keystore/certtest"
+	"github.com/firnlog/firn/internal/security/keystore/certtest"
 )
 
 func TestTheGuidesExamplesForDuckDBAndPyIceberg(t *testing.T) {

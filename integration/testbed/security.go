@@ -20,7 +20,7 @@ import (
 
 	"github.com/firnlog/firn/broker/api/apitest"
 	"github.com/firnlog/firn/internal/kafka"
-	"github.com/firnlog/firn/internal/keystore/certtest"
+	"github.com/firnlog/firn/internal/security/keystore/certtest"
 	"github.com/firnlog/firn/internal/settings"
 )
 

@@ -16,7 +16,7 @@ import (
 	"github.com/firnlog/firn"
 	"github.com/firnlog/firn/integration/machine"
 	"github.com/firnlog/firn/integration/testbed"
-	"github.com/firnlog/firn/internal/records"
+	"github.com/firnlog/firn/internal/query/records"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/node"
 	"github.com/firnlog/firn/tiering/attach"

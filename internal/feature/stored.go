@@ -2,7 +2,7 @@ package feature
 
 // The levels up to Lowest that the readers of stored data must tell apart. The state machine replays old Raft entries
 // with their original results, and a restore must know what an old checkpoint lacks. No other code may use them, which
-// a test in internal/lint checks.
+// a test in internal/testing/lint checks.
 const (
 	Cluster          = 1  // the metadata can describe more than one node
 	NoDowngrade      = 2  // the feature level can no longer be lowered

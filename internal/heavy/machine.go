@@ -6,7 +6,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/firnlog/firn/internal/cgroup"
+	"github.com/firnlog/firn/internal/system/cgroup"
 )
 
 // Machine describes the resources that live requests and background work share.

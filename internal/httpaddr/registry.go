@@ -8,7 +8,7 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// registryTag is the tagged field for the schema registry's address. Package brokerinfo uses 10,001.
+// registryTag is the tagged field for the schema registry's address. Package tagged uses 10,001.
 const registryTag = 10_002
 
 // RegistryFor is like For, but l is the listener of the schema registry.

@@ -1,2 +1,4 @@
-// Package human formats counts, sizes and durations for the messages of commands and services. It never parses them.
+// Package human handles the text that people read and write. It formats counts, sizes and durations for messages. It
+// parses durations and sizes such as 7d and 256MiB, so that flags, settings and relative times accept the same
+// spellings. It also finds the names that a misspelled setting, command or flag probably stands for. It does no I/O.
 package human

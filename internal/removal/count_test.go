@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/firnlog/firn/internal/records"
+	"github.com/firnlog/firn/internal/query/records"
 )
 
 func TestTightenedReturnsOnlyTheLimitsThatFall(t *testing.T) {

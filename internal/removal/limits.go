@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/firnlog/firn/internal/records"
+	"github.com/firnlog/firn/internal/query/records"
 	"github.com/firnlog/firn/internal/settings"
 )
 

@@ -8,8 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/firnlog/firn/internal/brokerinfo"
-	"github.com/firnlog/firn/internal/records"
+	"github.com/firnlog/firn/internal/query/records"
+	"github.com/firnlog/firn/internal/tagged"
 )
 
 // MarkerGrace is how long a transaction marker may delay retention without a warning. It is the default of
@@ -24,7 +24,7 @@ func FirstKeptMarker(ctx context.Context, leader kmsg.Requestor, topic string, p
 ) (marker, retained int64, err error) {
 	asked := kmsg.NewListOffsetsRequestTopicPartition()
 	asked.Partition, asked.Timestamp = partition, sinceMs+MarkerGrace.Milliseconds()
-	brokerinfo.AskMarkers(&asked)
+	tagged.AskMarkers(&asked)
 	found, err := ListOffset(ctx, leader, topic, asked)
 	if err != nil {
 		return below, below, err
@@ -33,7 +33,7 @@ func FirstKeptMarker(ctx context.Context, leader kmsg.Requestor, topic string, p
 	if found.Offset >= 0 && !isFuture(found.Timestamp) {
 		marker = min(found.Offset, below)
 	}
-	retained, known := brokerinfo.RetainedFromIn(found)
+	retained, known := tagged.RetainedFromIn(found)
 	if !known {
 		retained = marker
 	}

@@ -19,9 +19,9 @@ import (
 	"time"
 
 	"github.com/firnlog/firn/internal/httpaddr"
-	"github.com/firnlog/firn/internal/keystore"
 	"github.com/firnlog/firn/internal/network"
 	"github.com/firnlog/firn/internal/schema/subjectname"
+	"github.com/firnlog/firn/internal/security/keystore"
 )
 
 const (

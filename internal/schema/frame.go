@@ -70,7 +70,7 @@ type Frame struct {
 	// Origin decides the subject for Typed. If MayRead is set and rejects that subject, its newest schema is not used.
 	Origin  Origin
 	MayRead func(subject string) bool
-	// Written makes Registry.Decode return the JSON that internal/term reads: unions have no tags, bytes are base64,
+	// Written makes Registry.Decode return the JSON that internal/query/term reads: unions have no tags, bytes are base64,
 	// Protobuf fields that are not in the message are left out, and an Avro date or timestamp is a list of its number and
 	// its time.
 	Written bool

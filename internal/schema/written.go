@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// The JSON of Frame.Written decides the hashes in indexes and erasures. The golden file of internal/term pins it.
+// The JSON of Frame.Written decides the hashes in indexes and erasures. The golden file of internal/query/term pins it.
 
 // appendWrittenTime appends an Avro date or timestamp as a list of its stored number and its time in UTC, so that both
 // find it. It returns nil for other values.

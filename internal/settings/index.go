@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/firnlog/firn/internal/skip"
+	"github.com/firnlog/firn/internal/query/skip"
 )
 
 // Index is the topic setting that lists the terms by which remote segments are indexed.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/firnlog/firn/internal/spelling"
+	"github.com/firnlog/firn/internal/human"
 )
 
 // suggestion returns a "did you mean" suffix for an error message, or "" if nearest is empty.
@@ -68,7 +68,7 @@ func UnsafeTypo(name string) string {
 	}
 	best, bestEdits := "", maxTypoEdits+1
 	for _, row := range slices.Concat(brokerIndex.rows, authorizerIndex.rows) {
-		if edits := spelling.Distance(name, row.Name); edits < bestEdits {
+		if edits := human.EditDistance(name, row.Name); edits < bestEdits {
 			best, bestEdits = row.Name, edits
 		}
 	}
@@ -82,10 +82,10 @@ func UnsafeTypo(name string) string {
 // per-listener security setting, and otherwise "".
 func withListenerPrefix(name string) string {
 	first, rest, _ := strings.Cut(name, ".")
-	if spelling.Distance(first, "listener") > maxTypoEdits {
+	if human.EditDistance(first, "listener") > maxTypoEdits {
 		return ""
 	}
-	if second, after, _ := strings.Cut(rest, "."); spelling.Distance(second, "name") <= 1 {
+	if second, after, _ := strings.Cut(rest, "."); human.EditDistance(second, "name") <= 1 {
 		rest = after
 	}
 	if setting, _ := LookupBroker(ListenerPrefix + rest); setting.Effect != Acts || !protects(rest) {
@@ -118,7 +118,7 @@ func nearest(name string, known *index) string {
 			return prefix + name
 		}
 	}
-	if similar := spelling.Nearest(name, names, 2); len(similar) > 0 {
+	if similar := human.NearestNames(name, names, 2); len(similar) > 0 {
 		return similar[0]
 	}
 	for _, guess := range []string{name, strings.NewReplacer("size", "bytes", "time", "ms").Replace(name)} {
@@ -126,7 +126,7 @@ func nearest(name string, known *index) string {
 			return longer
 		}
 	}
-	if similar := spelling.Nearest(name, names, max(3, len(name)/4)); len(similar) > 0 {
+	if similar := human.NearestNames(name, names, max(3, len(name)/4)); len(similar) > 0 {
 		return similar[0]
 	}
 	return ""

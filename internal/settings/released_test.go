@@ -3,7 +3,7 @@ package settings
 import (
 	"testing"
 
-	"github.com/firnlog/firn/internal/released"
+	"github.com/firnlog/firn/internal/testing/released"
 )
 
 // Files and programs set them, and go by their defaults.

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/firnlog/firn/internal/human"
-	"github.com/firnlog/firn/internal/units"
 )
 
 // withUnit matches a value that starts with a number and has a letter.
@@ -29,10 +28,10 @@ func PlainNumber(name, value string) (string, error) {
 	kind := "time"
 	switch unit := timeUnitOf(name); {
 	case unit != 0:
-		n, err = units.Count(value, unit)
+		n, err = human.ParseDurationIn(value, unit)
 	case isSize(name):
 		kind = "size"
-		n, err = units.Bytes(value)
+		n, err = human.ParseBytes(value)
 	default:
 		return value, nil
 	}

@@ -1,6 +1,6 @@
 package vfs
 
-import "github.com/firnlog/firn/internal/stall"
+import "github.com/firnlog/firn/internal/system/stall"
 
 // NewWatched returns a file system that tracks its disk operations in a stall.Watch. watchOf returns the watch for a
 // path, or nil. It tracks opens, writes, truncations, syncs, Remove, Rename, MkdirAll, Space, ReadFromDisk and

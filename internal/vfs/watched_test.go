@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/firnlog/firn/internal/stall"
+	"github.com/firnlog/firn/internal/system/stall"
 )
 
 func TestAWatchedFileSystemShowsASyncThatHangs(t *testing.T) {

@@ -4,8 +4,8 @@ import (
 	"math"
 	"slices"
 
-	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/security/access"
 )
 
 // id makes an id that is easy to see in a dump.

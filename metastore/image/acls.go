@@ -5,7 +5,7 @@ import (
 	"iter"
 	"slices"
 
-	"github.com/firnlog/firn/internal/access"
+	"github.com/firnlog/firn/internal/security/access"
 )
 
 // aclIndex indexes every ACL both by resource and by principal, in nested trees. Each innermost value lists the ACLs of

@@ -1,8 +1,8 @@
 package image
 
 import (
-	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/security/access"
 )
 
 // ConfigResource identifies the owner of a setting: a topic by name, or a broker ("" is the cluster-wide default).

@@ -7,10 +7,10 @@ import (
 
 	radix "github.com/hashicorp/go-immutable-radix"
 
-	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/epochs"
 	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/security/access"
 )
 
 // Image is the cluster's metadata as of one index of the metadata log. The exported fields are for reading only.

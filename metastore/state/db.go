@@ -10,7 +10,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/firnlog/firn/internal/stall"
+	"github.com/firnlog/firn/internal/system/stall"
 )
 
 // Pebble's resource limits. An idle node uses less memory than this, because memtables start small and the cache fills

@@ -13,8 +13,8 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/firnlog/firn/broker/storage"
-	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/security/access"
 	"github.com/firnlog/firn/internal/vfs"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/node/config"

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/firnlog/firn/internal/stall"
+	"github.com/firnlog/firn/internal/system/stall"
 	"github.com/firnlog/firn/internal/vfs"
 )
 

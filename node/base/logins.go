@@ -9,7 +9,7 @@ import (
 	"slices"
 
 	"github.com/firnlog/firn/broker/auth/login"
-	"github.com/firnlog/firn/internal/access"
+	"github.com/firnlog/firn/internal/security/access"
 	"github.com/firnlog/firn/internal/textfile"
 	"github.com/firnlog/firn/internal/vfs"
 	"github.com/firnlog/firn/metastore/command"

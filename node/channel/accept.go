@@ -13,8 +13,8 @@ import (
 	"github.com/firnlog/firn/broker/auth/audit"
 	"github.com/firnlog/firn/broker/auth/login"
 	"github.com/firnlog/firn/broker/wire"
-	"github.com/firnlog/firn/internal/keystore"
 	"github.com/firnlog/firn/internal/network"
+	"github.com/firnlog/firn/internal/security/keystore"
 	"github.com/firnlog/firn/node/config"
 )
 

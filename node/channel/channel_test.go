@@ -19,9 +19,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
-	"github.com/firnlog/firn/internal/keystore"
-	"github.com/firnlog/firn/internal/keystore/certtest"
 	"github.com/firnlog/firn/internal/network"
+	"github.com/firnlog/firn/internal/security/keystore"
+	"github.com/firnlog/firn/internal/security/keystore/certtest"
 	"github.com/firnlog/firn/node/config"
 )
 

@@ -13,7 +13,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/firnlog/firn/internal/keystore"
+	"github.com/firnlog/firn/internal/security/keystore"
 	"github.com/firnlog/firn/node/config"
 )
 

@@ -5,7 +5,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/firnlog/firn/internal/keystore"
+	"github.com/firnlog/firn/internal/security/keystore"
 )
 
 // metrics holds the counters of one TLS listener.

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/firnlog/firn/internal/keystore"
+	"github.com/firnlog/firn/internal/security/keystore"
 	"github.com/firnlog/firn/node/config"
 )
 

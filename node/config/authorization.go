@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/firnlog/firn/broker/auth/acl"
-	"github.com/firnlog/firn/internal/access"
+	"github.com/firnlog/firn/internal/security/access"
 	"github.com/firnlog/firn/internal/settings"
 )
 

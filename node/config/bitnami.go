@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"github.com/firnlog/firn/broker/auth/login"
-	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/properties"
+	"github.com/firnlog/firn/internal/security/access"
 	"github.com/firnlog/firn/internal/settings"
 )
 

@@ -19,8 +19,8 @@ import (
 	"github.com/firnlog/firn/broker/txn"
 	"github.com/firnlog/firn/compaction"
 	"github.com/firnlog/firn/internal/httpaddr"
-	"github.com/firnlog/firn/internal/jaas"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/security/jaas"
 	"github.com/firnlog/firn/internal/settings"
 )
 

@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	"github.com/firnlog/firn/broker/auth/login"
-	"github.com/firnlog/firn/internal/jaas"
+	"github.com/firnlog/firn/internal/security/jaas"
 )
 
 // kafkaModules is the common prefix of the class names of Kafka's built-in login modules.

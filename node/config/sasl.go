@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/firnlog/firn/broker/auth/login"
-	"github.com/firnlog/firn/internal/access"
-	"github.com/firnlog/firn/internal/jaas"
+	"github.com/firnlog/firn/internal/security/access"
+	"github.com/firnlog/firn/internal/security/jaas"
 	"github.com/firnlog/firn/internal/settings"
 )
 

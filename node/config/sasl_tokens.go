@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/firnlog/firn/broker/auth/login"
-	"github.com/firnlog/firn/internal/keystore"
+	"github.com/firnlog/firn/internal/security/keystore"
 	"github.com/firnlog/firn/internal/settings"
 )
 

@@ -3,8 +3,8 @@ package restore
 import (
 	"slices"
 
-	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/breakage"
+	"github.com/firnlog/firn/internal/security/access"
 	"github.com/firnlog/firn/metastore/command"
 )
 

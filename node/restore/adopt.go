@@ -18,7 +18,6 @@ import (
 	"github.com/firnlog/firn/node/config"
 	"github.com/firnlog/firn/node/lifecycle"
 	"github.com/firnlog/firn/tiering/checkpoint"
-	"github.com/firnlog/firn/tiering/marker"
 	"github.com/firnlog/firn/tiering/objectstore"
 	"github.com/firnlog/firn/tiering/owner"
 	plan "github.com/firnlog/firn/tiering/restore"
@@ -114,7 +113,7 @@ func Adopt(ctx context.Context, cfg config.Config, deps node.Dependencies, optio
 	}
 	err = adoption.Execute(ctx, node.WriterName(cfg.NodeID), files.Now())
 	if err == nil && unmarked {
-		err = marker.Put(ctx, bucket, metadata.Image().ClusterID)
+		err = owner.PutMarker(ctx, bucket, metadata.Image().ClusterID)
 	}
 	if err != nil {
 		return nil, err
@@ -205,7 +204,7 @@ func lacksMarker(ctx context.Context, bucket objectstore.Bucket, img *image.Imag
 	if len(img.Voters) <= 1 && len(img.Brokers) <= 1 {
 		return false, nil
 	}
-	marked, err := marker.Exists(ctx, bucket, img.ClusterID)
+	marked, err := owner.HasMarker(ctx, bucket, img.ClusterID)
 	return !marked, err
 }
 

@@ -8,13 +8,13 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/firnlog/firn/internal/brokerinfo"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/settings"
+	"github.com/firnlog/firn/internal/tagged"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/node/base"
 	"github.com/firnlog/firn/tiering/checkpoint"
-	"github.com/firnlog/firn/tiering/marker"
+	"github.com/firnlog/firn/tiering/owner"
 )
 
 // RestorePaused lists what the restored cluster does not continue until the operator resumes it.
@@ -65,8 +65,8 @@ func (r *restoration) checkCopy(ctx context.Context, root *checkpoint.Root) erro
 		}
 		return nil
 	}
-	err := marker.WithProbe(ctx, r.bucket, root.ClusterID, func(probe kafka.UUID) error {
-		asking, cancel := context.WithTimeout(ctx, askTimeout+marker.ProbeTimeout)
+	err := owner.WithProbe(ctx, r.bucket, root.ClusterID, func(probe kafka.UUID) error {
+		asking, cancel := context.WithTimeout(ctx, askTimeout+owner.ProbeTimeout)
 		defer cancel()
 		return askBrokers(asking, &r.files, probe, []*checkpoint.Root{root}, keep)
 	})
@@ -79,12 +79,12 @@ func (r *restoration) checkCopy(ctx context.Context, root *checkpoint.Root) erro
 // judgeCopy returns an error unless a drill may take over the store, given what the old cluster has responded.
 func judgeCopy(found responder, force bool) error {
 	switch {
-	case found.running == nil || found.sighting == brokerinfo.ProbeAbsent:
+	case found.running == nil || found.sighting == tagged.ProbeAbsent:
 		return nil
-	case found.sighting == brokerinfo.ProbePresent:
+	case found.sighting == tagged.ProbePresent:
 		return fmt.Errorf("%w, and uses this store, so a drill would stop its uploads: set firn.object.store to a copy; "+
 			"to replace that cluster instead, use --force --drill=false", found.running)
-	case found.sighting == brokerinfo.ProbeFailed:
+	case found.sighting == tagged.ProbeFailed:
 		return fmt.Errorf("%w, but cannot reach its store to tell whether this is a copy: retry later", found.running)
 	case force:
 		return nil

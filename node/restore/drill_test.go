@@ -5,11 +5,11 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/firnlog/firn/internal/brokerinfo"
+	"github.com/firnlog/firn/internal/tagged"
 )
 
 func TestDrillBesideAnOlderReleaseNeedsForce(t *testing.T) {
-	older := responder{running: errStillRunning, sighting: brokerinfo.ProbeIgnored}
+	older := responder{running: errStillRunning, sighting: tagged.ProbeIgnored}
 	if err := judgeCopy(older, false); !errors.Is(err, errStillRunning) || !strings.Contains(err.Error(), "--force") {
 		t.Errorf("without --force: %v", err)
 	}

@@ -11,8 +11,8 @@ import (
 	"github.com/firnlog/firn/node/config"
 	"github.com/firnlog/firn/node/lifecycle"
 	"github.com/firnlog/firn/tiering/checkpoint"
-	"github.com/firnlog/firn/tiering/marker"
 	"github.com/firnlog/firn/tiering/objectstore"
+	"github.com/firnlog/firn/tiering/owner"
 	plan "github.com/firnlog/firn/tiering/restore"
 )
 
@@ -232,7 +232,7 @@ func (r *restoration) carryOut(ctx context.Context) error {
 	// Write the marker object by which nodes recognize the cluster's bucket. Without it, a joining node that becomes the
 	// controller first would reject the store.
 	if !r.files.Config.Alone() {
-		if err := marker.Put(ctx, r.bucket, r.cluster); err != nil {
+		if err := owner.PutMarker(ctx, r.bucket, r.cluster); err != nil {
 			return err
 		}
 	}

@@ -17,10 +17,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/firnlog/firn/internal/brokerinfo"
 	"github.com/firnlog/firn/internal/buildinfo"
 	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/tagged"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/node/base"
 	"github.com/firnlog/firn/node/channel"
@@ -76,7 +76,7 @@ func askClusters(ctx context.Context, files *base.Options, advice string, roots 
 // responder is a broker of an old cluster that is still running.
 type responder struct {
 	running  error // errStillRunning, with the broker's address
-	sighting brokerinfo.Sighting
+	sighting tagged.Sighting
 }
 
 // askBrokers calls responds, concurrently, for each broker of the given checkpoints that responds before ctx ends. It
@@ -151,7 +151,7 @@ func askBroker(ctx context.Context, files *base.Options, cluster, probe kafka.UU
 	case response != nil && recordsAddresses(response):
 		found.running = fmt.Errorf("cluster %s is %w: broker %d responds at %s", cluster.Hex(), errStillRunning,
 			address.Broker, hostPort)
-		found.sighting = brokerinfo.SightingIn(response)
+		found.sighting = tagged.SightingIn(response)
 	case err != nil && !errors.Is(ctx.Err(), context.Canceled):
 		files.Logger.Warn("failed to identify the process at an address of the old cluster, which may still be running",
 			"broker", address.Broker, "address", hostPort, "err", err)
@@ -168,7 +168,7 @@ func askVersions(conn io.ReadWriter, cluster, probe kafka.UUID, broker kafka.Bro
 	request.Version, request.ClusterID, request.NodeID = 5, new(cluster.String()), int32(broker)
 	request.ClientSoftwareName, request.ClientSoftwareVersion = "firn-restore", buildinfo.Release
 	if !probe.IsZero() {
-		brokerinfo.AskProbe(request, probe)
+		tagged.AskProbe(request, probe)
 	}
 	formatter := kmsg.NewRequestFormatter(kmsg.FormatterClientID("firn-restore"))
 	if _, err := conn.Write(formatter.AppendRequest(nil, request, 0)); err != nil {

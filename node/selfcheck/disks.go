@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/firnlog/firn/internal/stall"
+	"github.com/firnlog/firn/internal/system/stall"
 )
 
 // diskTimer finds disks that hang or are very slow.

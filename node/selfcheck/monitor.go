@@ -11,7 +11,7 @@ import (
 
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/retry"
-	"github.com/firnlog/firn/internal/stall"
+	"github.com/firnlog/firn/internal/system/stall"
 	"github.com/firnlog/firn/metastore/controller"
 	"github.com/firnlog/firn/metastore/image"
 )

@@ -12,8 +12,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/firnlog/firn/internal/query/term"
 	"github.com/firnlog/firn/internal/schema/logical"
-	"github.com/firnlog/firn/internal/term"
 )
 
 // Finder gives the canonical values (see package term) that a row has for one field of its record: in the field's

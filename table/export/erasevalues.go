@@ -8,10 +8,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/firnlog/firn/internal/records"
+	"github.com/firnlog/firn/internal/query/records"
+	"github.com/firnlog/firn/internal/query/term"
 	"github.com/firnlog/firn/internal/schema"
 	"github.com/firnlog/firn/internal/tableoption"
-	"github.com/firnlog/firn/internal/term"
 	"github.com/firnlog/firn/table/columns"
 	"github.com/firnlog/firn/table/exclude"
 	"github.com/firnlog/firn/table/iceberg"

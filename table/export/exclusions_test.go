@@ -16,8 +16,8 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/firnlog/firn/broker/record"
-	"github.com/firnlog/firn/internal/golden"
 	"github.com/firnlog/firn/internal/tableoption"
+	"github.com/firnlog/firn/internal/testing/golden"
 	"github.com/firnlog/firn/table/iceberg"
 	"github.com/firnlog/firn/table/typed/typedtest"
 )

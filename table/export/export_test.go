@@ -17,7 +17,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/firnlog/firn/broker/record"
-	"github.com/firnlog/firn/internal/golden"
+	"github.com/firnlog/firn/internal/testing/golden"
 	"github.com/firnlog/firn/table/columns"
 	"github.com/firnlog/firn/table/spill"
 )

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/firnlog/firn/broker/record/selector"
-	"github.com/firnlog/firn/internal/records"
+	"github.com/firnlog/firn/internal/query/records"
 	"github.com/firnlog/firn/internal/tableoption"
 	"github.com/firnlog/firn/table/columns"
 	"github.com/firnlog/firn/table/iceberg"

@@ -11,7 +11,7 @@ import (
 
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/internal/epochs"
-	"github.com/firnlog/firn/internal/records"
+	"github.com/firnlog/firn/internal/query/records"
 )
 
 // ErrSuperseded means that the destination was last written from another cluster, which was restored from this one.

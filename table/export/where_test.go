@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"github.com/firnlog/firn/broker/record/selector"
-	"github.com/firnlog/firn/internal/golden"
-	"github.com/firnlog/firn/internal/records"
+	"github.com/firnlog/firn/internal/query/records"
+	"github.com/firnlog/firn/internal/testing/golden"
 	"github.com/firnlog/firn/table/iceberg"
 	"github.com/firnlog/firn/table/typed/typedtest"
 )

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/firnlog/firn/internal/records"
+	"github.com/firnlog/firn/internal/query/records"
 )
 
 // Dumps selects whether the output of `firn consume -f json` and `kcat -J` is read as the records that it describes.

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/firnlog/firn/internal/jsonscan"
-	"github.com/firnlog/firn/internal/records"
+	"github.com/firnlog/firn/internal/query/records"
 )
 
 // Times parses the timestamps of a column. It caches the last matching layout, so each goroutine needs its own copy.

@@ -5,8 +5,8 @@ import (
 	"fmt"
 
 	"github.com/firnlog/firn/internal/limit"
-	"github.com/firnlog/firn/internal/records"
-	"github.com/firnlog/firn/internal/skip"
+	"github.com/firnlog/firn/internal/query/records"
+	"github.com/firnlog/firn/internal/query/skip"
 )
 
 // Find makes reads also skip the offsets of the given ranges, one for each partition, that the topic's index rules out

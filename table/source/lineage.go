@@ -11,11 +11,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/firnlog/firn/internal/brokerinfo"
 	"github.com/firnlog/firn/internal/epochs"
 	"github.com/firnlog/firn/internal/kafka"
-	"github.com/firnlog/firn/internal/records"
+	"github.com/firnlog/firn/internal/query/records"
 	"github.com/firnlog/firn/internal/retry"
+	"github.com/firnlog/firn/internal/tagged"
 )
 
 var _ Lineage = (*Brokers)(nil)
@@ -25,7 +25,7 @@ func (b *Brokers) LeaderEpochs(ctx context.Context) (epochs map[int32]int32, err
 	err = retry.Do(ctx, b.acrossElection(), func() error {
 		request := kmsg.NewPtrMetadataRequest()
 		request.Topics = []kmsg.MetadataRequestTopic{{Topic: &b.Topic}}
-		brokerinfo.Ask(&request.UnknownTags)
+		tagged.Ask(&request.UnknownTags)
 		response, err := request.RequestWith(ctx, b.Client)
 		if err != nil || len(response.Topics) != 1 {
 			return cmp.Or(err, records.ErrIncompleteResponse)
@@ -35,8 +35,8 @@ func (b *Brokers) LeaderEpochs(ctx context.Context) (epochs map[int32]int32, err
 			return errMadeAnew
 		}
 		epochs = map[int32]int32{}
-		_, b.attached = brokerinfo.SourceIn(&topic)
-		b.linked = brokerinfo.LinkIn(&topic) != ""
+		_, b.attached = tagged.SourceIn(&topic)
+		b.linked = tagged.LinkIn(&topic) != ""
 		for _, p := range topic.Partitions {
 			if p.LeaderEpoch >= 0 {
 				epochs[p.Partition] = p.LeaderEpoch
@@ -156,13 +156,13 @@ func (b *Brokers) KeptStart(ctx context.Context, partition int32) (start int64, 
 		request.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: b.Topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{
 			{Partition: partition, CurrentLeaderEpoch: leader.LeaderEpoch, Timestamp: earliest},
 		}}}
-		brokerinfo.Ask(&request.UnknownTags)
+		tagged.Ask(&request.UnknownTags)
 		response, err := request.RequestWith(ctx, b.Client.Broker(int(leader.Leader)))
 		if err != nil || len(response.Topics) != 1 || len(response.Topics[0].Partitions) != 1 {
 			return cmp.Or(err, records.ErrIncompleteResponse)
 		}
 		listed := &response.Topics[0].Partitions[0]
-		start = brokerinfo.KeptStartIn(listed)
+		start = tagged.KeptStartIn(listed)
 		return kerr.ErrorForCode(listed.ErrorCode)
 	})
 	if err != nil {

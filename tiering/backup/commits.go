@@ -6,7 +6,7 @@ import (
 
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/internal/kafka"
-	"github.com/firnlog/firn/internal/watchdog"
+	"github.com/firnlog/firn/internal/system/watchdog"
 )
 
 // commitsPerBatch keeps the batches that takeCommits writes far below a segment's size.

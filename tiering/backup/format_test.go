@@ -11,8 +11,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/firnlog/firn/internal/golden"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/testing/golden"
 	"github.com/firnlog/firn/tiering/checkpoint"
 	"github.com/firnlog/firn/tiering/objectstore"
 	"github.com/firnlog/firn/tiering/segment"

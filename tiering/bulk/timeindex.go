@@ -6,7 +6,7 @@ import (
 
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/internal/kafka"
-	"github.com/firnlog/firn/internal/skip"
+	"github.com/firnlog/firn/internal/query/skip"
 )
 
 // TimeIndex looks up a time window, keys and headers in one partition of a snapshot. It implements records.Index.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/firnlog/firn/internal/access"
+	"github.com/firnlog/firn/internal/security/access"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/objectstore/objectstoretest"
 )

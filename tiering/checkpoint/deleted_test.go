@@ -7,8 +7,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/firnlog/firn/internal/golden"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/testing/golden"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/segment"

@@ -7,11 +7,11 @@ import (
 	"slices"
 
 	"github.com/firnlog/firn/internal/human"
+	"github.com/firnlog/firn/internal/query/term"
 	"github.com/firnlog/firn/internal/retry"
 	"github.com/firnlog/firn/internal/schema"
 	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/internal/tableoption"
-	"github.com/firnlog/firn/internal/term"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/erase/keylist"
 	"github.com/firnlog/firn/tiering/objectstore"

@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/query/term"
 	"github.com/firnlog/firn/internal/settings"
-	"github.com/firnlog/firn/internal/term"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/erase/keylist"
 	"github.com/firnlog/firn/tiering/objectstore"

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/firnlog/firn/internal/watchdog"
+	"github.com/firnlog/firn/internal/system/watchdog"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/tiering/cache"
 	"github.com/firnlog/firn/tiering/objectstore"

@@ -9,11 +9,11 @@ import (
 	"testing"
 
 	"github.com/firnlog/firn/broker/record"
-	"github.com/firnlog/firn/internal/golden"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/query/skip"
+	"github.com/firnlog/firn/internal/query/term"
 	"github.com/firnlog/firn/internal/schema"
-	"github.com/firnlog/firn/internal/skip"
-	"github.com/firnlog/firn/internal/term"
+	"github.com/firnlog/firn/internal/testing/golden"
 	"github.com/firnlog/firn/internal/vfs"
 )
 

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/firnlog/firn/internal/limit"
-	"github.com/firnlog/firn/internal/skip"
-	"github.com/firnlog/firn/internal/watchdog"
+	"github.com/firnlog/firn/internal/query/skip"
+	"github.com/firnlog/firn/internal/system/watchdog"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/tiering/manifest"
 	"github.com/firnlog/firn/tiering/objectstore"

@@ -11,7 +11,7 @@ import (
 	"slices"
 
 	"github.com/firnlog/firn/internal/kafka"
-	"github.com/firnlog/firn/internal/skip"
+	"github.com/firnlog/firn/internal/query/skip"
 	"github.com/firnlog/firn/tiering/objectstore"
 	"github.com/firnlog/firn/tiering/segment"
 )

@@ -14,10 +14,10 @@ import (
 	"testing"
 
 	"github.com/firnlog/firn/broker/record"
-	"github.com/firnlog/firn/internal/golden"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/query/skip"
 	"github.com/firnlog/firn/internal/schema"
-	"github.com/firnlog/firn/internal/skip"
+	"github.com/firnlog/firn/internal/testing/golden"
 	"github.com/firnlog/firn/internal/vfs"
 	"github.com/firnlog/firn/tiering/objectstore"
 	"github.com/firnlog/firn/tiering/segment"

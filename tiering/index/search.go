@@ -5,7 +5,7 @@ import (
 	"context"
 	"slices"
 
-	"github.com/firnlog/firn/internal/skip"
+	"github.com/firnlog/firn/internal/query/skip"
 	"github.com/firnlog/firn/tiering/segment"
 )
 

@@ -11,9 +11,9 @@ import (
 
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/limit"
+	"github.com/firnlog/firn/internal/query/skip"
 	"github.com/firnlog/firn/internal/retry"
-	"github.com/firnlog/firn/internal/skip"
-	"github.com/firnlog/firn/internal/watchdog"
+	"github.com/firnlog/firn/internal/system/watchdog"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/tiering/index"
 	"github.com/firnlog/firn/tiering/manifest"

@@ -3,9 +3,9 @@ package indexer
 import (
 	"context"
 
+	"github.com/firnlog/firn/internal/query/term"
 	"github.com/firnlog/firn/internal/schema"
-	"github.com/firnlog/firn/internal/term"
-	"github.com/firnlog/firn/internal/watchdog"
+	"github.com/firnlog/firn/internal/system/watchdog"
 )
 
 // maxUnknownIDs limits the lookups of one build that fail. Binary values can look like a million different ids.

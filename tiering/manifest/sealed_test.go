@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/firnlog/firn/internal/golden"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/testing/golden"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/tiering/manifest"
 	"github.com/firnlog/firn/tiering/objectstore"

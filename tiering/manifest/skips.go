@@ -5,8 +5,8 @@ import (
 	"math"
 
 	"github.com/firnlog/firn/internal/limit"
-	"github.com/firnlog/firn/internal/skip"
-	"github.com/firnlog/firn/internal/watchdog"
+	"github.com/firnlog/firn/internal/query/skip"
+	"github.com/firnlog/firn/internal/system/watchdog"
 	"github.com/firnlog/firn/metastore/command"
 )
 

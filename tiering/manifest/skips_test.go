@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/firnlog/firn/internal/skip"
+	"github.com/firnlog/firn/internal/query/skip"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/tiering/manifest"
 )

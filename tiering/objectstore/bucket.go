@@ -7,7 +7,7 @@ import (
 	"io"
 	"time"
 
-	"github.com/firnlog/firn/internal/watchdog"
+	"github.com/firnlog/firn/internal/system/watchdog"
 )
 
 // Bucket is a flat, ordered map from keys to byte strings. Package objectstoretest checks the contract of its methods.

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/firnlog/firn/internal/retry"
-	"github.com/firnlog/firn/internal/watchdog"
+	"github.com/firnlog/firn/internal/system/watchdog"
 )
 
 // RetryPolicy sets the attempts, timeouts and backoff of a request.

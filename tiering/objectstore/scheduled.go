@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/firnlog/firn/internal/watchdog"
+	"github.com/firnlog/firn/internal/system/watchdog"
 )
 
 // Scheduled is a bucket whose reads wait for a slot of a Limiter. It also hedges reads and listings: if the first byte

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/firnlog/firn/internal/watchdog"
+	"github.com/firnlog/firn/internal/system/watchdog"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/tiering/manifest"
 	"github.com/firnlog/firn/tiering/objectstore"

@@ -6,7 +6,7 @@ import (
 	"sync"
 
 	"github.com/firnlog/firn/internal/limit"
-	"github.com/firnlog/firn/internal/watchdog"
+	"github.com/firnlog/firn/internal/system/watchdog"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/tiering/objectstore"
 	"github.com/firnlog/firn/tiering/segment"

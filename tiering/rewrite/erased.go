@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/firnlog/firn/broker/storage"
-	"github.com/firnlog/firn/internal/watchdog"
+	"github.com/firnlog/firn/internal/system/watchdog"
 	"github.com/firnlog/firn/metastore/image"
 )
 

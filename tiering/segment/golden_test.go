@@ -11,7 +11,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 
-	"github.com/firnlog/firn/internal/golden"
+	"github.com/firnlog/firn/internal/testing/golden"
 	"github.com/firnlog/firn/tiering/segment"
 )
 

@@ -17,8 +17,8 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"github.com/firnlog/firn/broker/record"
-	"github.com/firnlog/firn/internal/golden"
 	"github.com/firnlog/firn/internal/heavy"
+	"github.com/firnlog/firn/internal/testing/golden"
 	"github.com/firnlog/firn/tiering/segment"
 )
 

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/firnlog/firn/broker/record"
-	"github.com/firnlog/firn/internal/golden"
+	"github.com/firnlog/firn/internal/testing/golden"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/tiering/segment"
 )

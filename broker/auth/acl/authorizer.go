@@ -2,7 +2,7 @@ package acl
 
 import (
 	"github.com/firnlog/firn/broker/auth/audit"
-	"github.com/firnlog/firn/internal/access"
+	"github.com/firnlog/firn/internal/security/access"
 	"github.com/firnlog/firn/metastore/image"
 )
 

@@ -1,7 +1,7 @@
 package acl
 
 import (
-	"github.com/firnlog/firn/internal/access"
+	"github.com/firnlog/firn/internal/security/access"
 )
 
 // Reason is the basis of a Decision.

@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/firnlog/firn/broker/auth/audit"
-	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/security/access"
 	"github.com/firnlog/firn/metastore/image"
 )
 

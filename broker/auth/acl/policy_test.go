@@ -11,7 +11,7 @@ import (
 
 	"github.com/firnlog/firn/broker/api/apitest"
 	"github.com/firnlog/firn/broker/auth/audit"
-	"github.com/firnlog/firn/internal/access"
+	"github.com/firnlog/firn/internal/security/access"
 	"github.com/firnlog/firn/metastore/image"
 )
 

@@ -24,8 +24,8 @@ import (
 	"github.com/go-jose/go-jose/v4/jwt"
 
 	"github.com/firnlog/firn/broker/wire"
-	"github.com/firnlog/firn/internal/keystore/certtest"
 	"github.com/firnlog/firn/internal/network"
+	"github.com/firnlog/firn/internal/security/keystore/certtest"
 )
 
 // issuer serves its keys by HTTPS, in a network in memory, to a door.

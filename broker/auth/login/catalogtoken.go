@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/firnlog/firn/internal/access"
+	"github.com/firnlog/firn/internal/security/access"
 )
 
 const (

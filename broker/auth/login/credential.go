@@ -10,7 +10,7 @@ import (
 	"fmt"
 	"hash"
 
-	"github.com/firnlog/firn/internal/access"
+	"github.com/firnlog/firn/internal/security/access"
 )
 
 // NewCredentials derives a SCRAM credential from a password for each given mechanism, or for both SCRAM-SHA-256 and

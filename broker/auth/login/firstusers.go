@@ -8,8 +8,8 @@ import (
 	"path"
 	"slices"
 
-	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/buildinfo"
+	"github.com/firnlog/firn/internal/security/access"
 	"github.com/firnlog/firn/internal/vfs"
 )
 

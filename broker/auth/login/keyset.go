@@ -16,9 +16,9 @@ import (
 
 	"github.com/go-jose/go-jose/v4"
 
-	"github.com/firnlog/firn/internal/keystore"
 	"github.com/firnlog/firn/internal/network"
 	"github.com/firnlog/firn/internal/retry"
+	"github.com/firnlog/firn/internal/security/keystore"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/firnlog/firn/broker/auth/audit"
-	"github.com/firnlog/firn/internal/access"
+	"github.com/firnlog/firn/internal/security/access"
 )
 
 // ErrRejected is the error reported to a client whose credentials are rejected. It deliberately does not reveal the

@@ -9,7 +9,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/firnlog/firn/internal/access"
+	"github.com/firnlog/firn/internal/security/access"
 )
 
 const (

@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"testing"
 
-	"github.com/firnlog/firn/internal/access"
+	"github.com/firnlog/firn/internal/security/access"
 	"github.com/firnlog/firn/metastore/image"
 )
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/firnlog/firn/internal/access"
+	"github.com/firnlog/firn/internal/security/access"
 )
 
 // Ticket represents a successful HTTP login, and can be rechecked after the request has ended.

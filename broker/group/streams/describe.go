@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn/broker/group/streams/sticky"
-	"github.com/firnlog/firn/internal/streamsinfo"
+	"github.com/firnlog/firn/internal/tagged"
 )
 
 type describedSubtopology = kmsg.StreamsGroupDescribeResponseGroupTopologySubtopology
@@ -30,7 +30,7 @@ func (g *Group) Describe(withStatus bool) kmsg.StreamsGroupDescribeResponseGroup
 		described.Members = append(described.Members, g.describeMember(g.members[id]))
 	}
 	if withStatus && len(g.members) > 0 {
-		streamsinfo.SetStatus(&described, g.statuses(l))
+		tagged.SetStreamsStatus(&described, g.statuses(l))
 	}
 	return described
 }

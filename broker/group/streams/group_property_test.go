@@ -8,7 +8,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/firnlog/firn/internal/kafka"
-	"github.com/firnlog/firn/internal/streamsinfo"
+	"github.com/firnlog/firn/internal/tagged"
 )
 
 // Under lost responses, failed appends, timeouts and new coordinators, no task runs twice, the records describe the
@@ -88,10 +88,10 @@ func countRunning(w *world, threads []*thread) (actives, copies int) {
 		if w.group.members[th.id] == nil {
 			continue
 		}
-		for _, name := range streamsinfo.TaskNames(th.active) {
+		for _, name := range tagged.TaskNames(th.active) {
 			claim(inGroup, name)
 		}
-		for _, name := range streamsinfo.TaskNames(slices.Concat(th.active, th.standby)) {
+		for _, name := range tagged.TaskNames(slices.Concat(th.active, th.standby)) {
 			claim(inProcess, name+" in process "+th.id[:1])
 		}
 	}

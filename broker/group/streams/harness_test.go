@@ -14,7 +14,7 @@ import (
 	"github.com/firnlog/firn/broker/group/machine"
 	"github.com/firnlog/firn/broker/group/records"
 	"github.com/firnlog/firn/internal/kafka"
-	"github.com/firnlog/firn/internal/streamsinfo"
+	"github.com/firnlog/firn/internal/tagged"
 )
 
 type request = kmsg.StreamsGroupHeartbeatRequest
@@ -156,7 +156,7 @@ func (w *world) beat(th *thread, modify ...func(*request)) *Response {
 func (w *world) expect(th *thread, want string, modify ...func(*request)) *Response {
 	w.t.Helper()
 	response := w.beat(th, modify...)
-	got := fmt.Sprint(streamsinfo.TaskNames(th.active), streamsinfo.TaskNames(th.standby))
+	got := fmt.Sprint(tagged.TaskNames(th.active), tagged.TaskNames(th.standby))
 	for _, s := range response.Status {
 		got += fmt.Sprint(" status ", s.StatusCode)
 	}

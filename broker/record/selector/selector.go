@@ -10,10 +10,10 @@ import (
 
 	"github.com/firnlog/firn/internal/jsonscan"
 	"github.com/firnlog/firn/internal/kafka"
-	"github.com/firnlog/firn/internal/records"
+	"github.com/firnlog/firn/internal/query/records"
+	"github.com/firnlog/firn/internal/query/skip"
+	"github.com/firnlog/firn/internal/query/where"
 	"github.com/firnlog/firn/internal/schema"
-	"github.com/firnlog/firn/internal/skip"
-	"github.com/firnlog/firn/internal/where"
 )
 
 // Criteria are what the user has asked for. The zero value selects all records.

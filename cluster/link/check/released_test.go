@@ -3,7 +3,7 @@ package check
 import (
 	"testing"
 
-	"github.com/firnlog/firn/internal/released"
+	"github.com/firnlog/firn/internal/testing/released"
 )
 
 func TestReleasedRPCFieldsStay(t *testing.T) {

@@ -11,8 +11,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/firnlog/firn/internal/clientconfig"
 	"github.com/firnlog/firn/internal/network"
+	"github.com/firnlog/firn/internal/security/clientconfig"
 )
 
 // Errors that a retry does not fix.

@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl"
 
 	"github.com/firnlog/firn/internal/kafka"
-	"github.com/firnlog/firn/internal/keystore"
+	"github.com/firnlog/firn/internal/security/keystore"
 )
 
 const (

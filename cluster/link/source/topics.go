@@ -7,8 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/firnlog/firn/internal/brokerinfo"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/tagged"
 )
 
 // Metadata is one broker's view of the source. It lacks the topics that the link's user may not describe.
@@ -72,7 +72,7 @@ func (c *Client) Metadata(ctx context.Context, topics []string) (metadata *Metad
 
 func (l *Line) metadata(ctx context.Context, topics []string) (*Metadata, error) {
 	request := &kmsg.MetadataRequest{}
-	brokerinfo.Ask(&request.UnknownTags)
+	tagged.Ask(&request.UnknownTags)
 	if topics != nil {
 		request.Topics = make([]kmsg.MetadataRequestTopic, len(topics))
 	}
@@ -92,7 +92,7 @@ func (l *Line) metadata(ctx context.Context, topics []string) (*Metadata, error)
 			Name: textOf(t.Topic), ID: t.TopicID, Err: errorOf(t.ErrorCode),
 			Partitions: slices.Repeat([]Partition{{Leader: -1, LeaderEpoch: kafka.NoLeaderEpoch}}, len(t.Partitions)),
 		}
-		topic.Link, topic.LinkSource = brokerinfo.LinkIn(&t), brokerinfo.LinkSourceIn(&t)
+		topic.Link, topic.LinkSource = tagged.LinkIn(&t), tagged.LinkSourceIn(&t)
 		for _, p := range t.Partitions {
 			if p.Partition < 0 || int(p.Partition) >= len(t.Partitions) { // the broker does not know all partitions yet
 				topic.Err = kafka.LeaderNotAvailable

@@ -17,7 +17,7 @@ import (
 	"github.com/firnlog/firn/cmd/firn/cli"
 	"github.com/firnlog/firn/cmd/firn/demo"
 	"github.com/firnlog/firn/cmd/firn/produce"
-	"github.com/firnlog/firn/internal/records"
+	"github.com/firnlog/firn/internal/query/records"
 )
 
 // Command is `firn bench`.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/firnlog/firn/cmd/firn/consume"
 	"github.com/firnlog/firn/internal/human"
-	"github.com/firnlog/firn/internal/records"
+	"github.com/firnlog/firn/internal/query/records"
 )
 
 func TestPartitionsAreDealtEvenly(t *testing.T) {

@@ -16,7 +16,7 @@ import (
 	"github.com/firnlog/firn/cmd/firn/consume"
 	"github.com/firnlog/firn/cmd/firn/produce"
 	"github.com/firnlog/firn/internal/human"
-	"github.com/firnlog/firn/internal/records"
+	"github.com/firnlog/firn/internal/query/records"
 )
 
 // loadRequest holds the flags and arguments of `firn bench produce` and `firn bench e2e`.

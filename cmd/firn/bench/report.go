@@ -14,7 +14,7 @@ import (
 	"github.com/firnlog/firn/cmd/firn/cli"
 	"github.com/firnlog/firn/internal/human"
 	"github.com/firnlog/firn/internal/latency"
-	"github.com/firnlog/firn/internal/records"
+	"github.com/firnlog/firn/internal/query/records"
 )
 
 // loadSettings are the parameters of a `bench produce` or `bench e2e` run.

@@ -13,8 +13,8 @@ import (
 
 	"github.com/firnlog/firn/cmd/firn/cli"
 	"github.com/firnlog/firn/cmd/firn/topic"
-	"github.com/firnlog/firn/internal/brokerinfo"
 	"github.com/firnlog/firn/internal/settings"
+	"github.com/firnlog/firn/internal/tagged"
 )
 
 // brokerSettings is the result of `broker config`: the current settings, or the changed ones.
@@ -152,7 +152,7 @@ func describeSettings(client *cli.Session, broker string, all bool) (*brokerSett
 	for i := range configs {
 		if c := &configs[i]; all || c.Source != kmsg.ConfigSourceDefaultConfig {
 			found.Settings = append(found.Settings, brokerSetting{
-				Name: c.Name, Value: c.Value, Source: c.Source.String(), KeptFrom: brokerinfo.KeptFrom(c),
+				Name: c.Name, Value: c.Value, Source: c.Source.String(), KeptFrom: tagged.KeptFrom(c),
 			})
 		}
 	}

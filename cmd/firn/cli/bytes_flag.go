@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strconv"
 
-	"github.com/firnlog/firn/internal/units"
+	"github.com/firnlog/firn/internal/human"
 )
 
 // BytesFlag is a flag value for a size in bytes, such as 1000, 64k or 1MiB. All units are powers of 1024, matching
@@ -13,7 +13,7 @@ type BytesFlag int64
 
 // Set implements pflag.Value.
 func (b *BytesFlag) Set(text string) error {
-	n, err := units.Bytes(text)
+	n, err := human.ParseBytes(text)
 	if err != nil {
 		return fmt.Errorf("%q is not a number of bytes: %w", text, err)
 	}

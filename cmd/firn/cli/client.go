@@ -20,8 +20,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/firnlog/firn/internal/clientconfig"
-	"github.com/firnlog/firn/internal/keystore"
+	"github.com/firnlog/firn/internal/security/clientconfig"
+	"github.com/firnlog/firn/internal/security/keystore"
 )
 
 const (

@@ -3,7 +3,7 @@ package cli
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/firnlog/firn/internal/brokerinfo"
+	"github.com/firnlog/firn/internal/tagged"
 )
 
 // DescribeConfigs returns the settings of one resource.
@@ -13,7 +13,7 @@ func (s *Session) DescribeConfigs(kind kmsg.ConfigResourceType, name string) (
 	request := kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{
 		{ResourceType: kind, ResourceName: name},
 	}}
-	brokerinfo.Ask(&request.Resources[0].UnknownTags)
+	tagged.Ask(&request.Resources[0].UnknownTags)
 	response, err := request.RequestWith(s.Ctx, s)
 	if err != nil {
 		return nil, err

@@ -13,9 +13,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/firnlog/firn/cmd/firn/httpapi"
-	"github.com/firnlog/firn/internal/records"
+	"github.com/firnlog/firn/internal/query/records"
+	"github.com/firnlog/firn/internal/query/where"
 	"github.com/firnlog/firn/internal/schema"
-	"github.com/firnlog/firn/internal/where"
 )
 
 // The exit statuses of failed commands, by which scripts can distinguish the kinds of failure.

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/firnlog/firn/cmd/firn/httpapi"
-	"github.com/firnlog/firn/internal/clientconfig"
+	"github.com/firnlog/firn/internal/security/clientconfig"
 )
 
 const defaultHTTP = "127.0.0.1:9644"

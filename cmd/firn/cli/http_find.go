@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/firnlog/firn/cmd/firn/httpapi"
-	"github.com/firnlog/firn/internal/clientconfig"
 	"github.com/firnlog/firn/internal/httpaddr"
+	"github.com/firnlog/firn/internal/security/clientconfig"
 )
 
 const (

@@ -4,8 +4,8 @@ import (
 	"crypto/tls"
 	"testing"
 
-	"github.com/firnlog/firn/internal/clientconfig"
 	"github.com/firnlog/firn/internal/httpaddr"
+	"github.com/firnlog/firn/internal/security/clientconfig"
 )
 
 func TestALoginGoesToAFoundListenerOnlyWithTLSOnBothWays(t *testing.T) {

@@ -12,10 +12,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/firnlog/firn/internal/records"
+	"github.com/firnlog/firn/internal/query/records"
 )
 
-// The common values of --format. Commands that print records support more (see internal/records).
+// The common values of --format. Commands that print records support more (see internal/query/records).
 const (
 	FormatText = records.FormatText
 	FormatJSON = records.FormatJSON

@@ -1,6 +1,6 @@
 package cli
 
-import "github.com/firnlog/firn/internal/records"
+import "github.com/firnlog/firn/internal/query/records"
 
 // PartitionChoice is a selection of partitions, parsed from arguments of the form TOPIC or TOPIC:PARTITION,…. A topic
 // name alone selects all of its partitions.

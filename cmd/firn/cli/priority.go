@@ -3,7 +3,7 @@ package cli
 import (
 	"context"
 
-	"github.com/firnlog/firn/internal/lowpriority"
+	"github.com/firnlog/firn/internal/system/lowpriority"
 )
 
 type ownProcess struct{}

@@ -11,7 +11,7 @@ import (
 	"runtime"
 	"strings"
 
-	"github.com/firnlog/firn/internal/clientconfig"
+	"github.com/firnlog/firn/internal/security/clientconfig"
 )
 
 const (

@@ -11,10 +11,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/firnlog/firn/internal/clientconfig"
 	"github.com/firnlog/firn/internal/httpaddr"
 	"github.com/firnlog/firn/internal/network"
 	"github.com/firnlog/firn/internal/schema"
+	"github.com/firnlog/firn/internal/security/clientconfig"
 )
 
 // ErrNoRegistry means that no schema registry URL is configured, and no broker advertises one.

@@ -12,7 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/firnlog/firn/internal/clientconfig"
+	"github.com/firnlog/firn/internal/security/clientconfig"
 )
 
 // explainSecurityError explains a TLS, SASL or security protocol failure. It returns nil for other errors.

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/firnlog/firn/internal/spelling"
+	"github.com/firnlog/firn/internal/human"
 )
 
 // maxSuggestions limits the alternatives in one error message.
@@ -172,7 +172,7 @@ func similar(word string, names []string) []string {
 	if len(word) > 5 {
 		edits = 2
 	}
-	if nearest := spelling.Nearest(word, names, edits); len(nearest) > 0 {
+	if nearest := human.NearestNames(word, names, edits); len(nearest) > 0 {
 		return nearest
 	}
 	return slices.DeleteFunc(slices.Clone(names), func(name string) bool {

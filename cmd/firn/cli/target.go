@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/firnlog/firn/internal/clientconfig"
+	"github.com/firnlog/firn/internal/security/clientconfig"
 )
 
 // TargetFlags configure the target cluster of a command that copies records. A separate target cluster never receives

@@ -4,7 +4,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/firnlog/firn/internal/units"
+	"github.com/firnlog/firn/internal/human"
 )
 
 // UnitsHelp is the help text about the units of settings.
@@ -32,7 +32,7 @@ type durationFlag struct{ pflag.Value }
 
 // Set implements pflag.Value.
 func (d durationFlag) Set(text string) error {
-	duration, err := units.Duration(text)
+	duration, err := human.ParseDuration(text)
 	if err != nil {
 		return err
 	}

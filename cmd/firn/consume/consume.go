@@ -13,7 +13,7 @@ import (
 	"github.com/firnlog/firn/broker/record/selector"
 	"github.com/firnlog/firn/cmd/firn/cli"
 	"github.com/firnlog/firn/cmd/firn/reader"
-	"github.com/firnlog/firn/internal/records"
+	"github.com/firnlog/firn/internal/query/records"
 )
 
 // Request holds the flags and arguments of `firn consume`.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/firnlog/firn/broker/record/selector"
 	"github.com/firnlog/firn/cmd/firn/cli"
-	"github.com/firnlog/firn/internal/records"
+	"github.com/firnlog/firn/internal/query/records"
 	"github.com/firnlog/firn/internal/schema"
 )
 

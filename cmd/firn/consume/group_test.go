@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/firnlog/firn/broker/record/selector"
-	"github.com/firnlog/firn/internal/records"
+	"github.com/firnlog/firn/internal/query/records"
 )
 
 // TestOnlyWhatWasPrintedIsToBeCommitted: records that are filtered out are done with, those behind the limit are not,

@@ -10,9 +10,9 @@ import (
 	"os"
 	"time"
 
-	"github.com/firnlog/firn/internal/records"
+	"github.com/firnlog/firn/internal/query/records"
+	"github.com/firnlog/firn/internal/query/where"
 	"github.com/firnlog/firn/internal/vfs"
-	"github.com/firnlog/firn/internal/where"
 	"github.com/firnlog/firn/tiering/bulk"
 )
 

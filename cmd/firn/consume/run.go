@@ -16,8 +16,8 @@ import (
 	"github.com/firnlog/firn/cmd/firn/cli"
 	"github.com/firnlog/firn/internal/human"
 	"github.com/firnlog/firn/internal/kafka"
-	"github.com/firnlog/firn/internal/records"
-	"github.com/firnlog/firn/internal/skip"
+	"github.com/firnlog/firn/internal/query/records"
+	"github.com/firnlog/firn/internal/query/skip"
 )
 
 // idleProbe is how long a poll waits before the command checks whether the remaining offsets hold any records.

@@ -13,9 +13,9 @@ import (
 	"github.com/firnlog/firn/broker/record/selector"
 	"github.com/firnlog/firn/cmd/firn/cli"
 	"github.com/firnlog/firn/cmd/firn/reader"
-	"github.com/firnlog/firn/internal/records"
+	"github.com/firnlog/firn/internal/query/records"
+	"github.com/firnlog/firn/internal/query/where"
 	"github.com/firnlog/firn/internal/schema"
-	"github.com/firnlog/firn/internal/where"
 )
 
 // FormatCSV is the value of --format for CSV, as in RFC 4180.

@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/firnlog/firn/broker/record/selector"
-	"github.com/firnlog/firn/internal/where"
+	"github.com/firnlog/firn/internal/query/where"
 )
 
 func TestFollowWarnsOfATypeErrorAfterAnUnknownFieldHasAppeared(t *testing.T) {

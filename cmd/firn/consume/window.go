@@ -14,7 +14,7 @@ import (
 	"github.com/firnlog/firn/cmd/firn/reader"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/limit"
-	"github.com/firnlog/firn/internal/records"
+	"github.com/firnlog/firn/internal/query/records"
 )
 
 const windowHelp = "--since and --until select by each record's timestamp, so they also find records that arrived " +

@@ -7,7 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/firnlog/firn/internal/where"
+	"github.com/firnlog/firn/internal/query/where"
 )
 
 // The demo's last question: when was this aircraft more than an hour late?

@@ -15,8 +15,8 @@ import (
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/cmd/firn/cli"
 	"github.com/firnlog/firn/internal/human"
-	"github.com/firnlog/firn/internal/records"
-	"github.com/firnlog/firn/internal/term"
+	"github.com/firnlog/firn/internal/query/records"
+	"github.com/firnlog/firn/internal/query/term"
 	"github.com/firnlog/firn/tiering/erase/keylist"
 )
 

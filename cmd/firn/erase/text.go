@@ -9,7 +9,7 @@ import (
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/cmd/firn/cli"
 	"github.com/firnlog/firn/internal/human"
-	"github.com/firnlog/firn/internal/term"
+	"github.com/firnlog/firn/internal/query/term"
 )
 
 type (

@@ -7,7 +7,7 @@ import (
 	"github.com/firnlog/firn/cmd/firn/cli"
 	"github.com/firnlog/firn/cmd/firn/reader"
 	"github.com/firnlog/firn/internal/human"
-	"github.com/firnlog/firn/internal/where"
+	"github.com/firnlog/firn/internal/query/where"
 )
 
 func (f *flags) addSkipFlag() {

@@ -17,7 +17,7 @@ import (
 
 	"github.com/firnlog/firn/cmd/firn/cli"
 	"github.com/firnlog/firn/internal/human"
-	"github.com/firnlog/firn/internal/records"
+	"github.com/firnlog/firn/internal/query/records"
 )
 
 const seekHelp = `new offset: start, end, an offset, +N (N after the start), -N (N before the end), or @TIME for the

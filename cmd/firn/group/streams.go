@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/firnlog/firn/cmd/firn/cli"
-	"github.com/firnlog/firn/internal/streamsinfo"
+	"github.com/firnlog/firn/internal/tagged"
 )
 
 const typeStreams = "streams"
@@ -33,7 +33,7 @@ func describeStreamsGroup(client *cli.Session, name string, notFound error) (gro
 	if found == nil {
 		return groupDescription{}, cmp.Or(err, notFound)
 	}
-	inputs := streamsinfo.InputsOf(found)
+	inputs := tagged.StreamsInputsOf(found)
 	var topics kadm.TopicDetails
 	if names := slices.Concat(slices.Collect(maps.Values(inputs))...); len(names) > 0 {
 		if topics, err = client.Admin.ListTopics(client.Ctx, names...); err != nil {
@@ -43,7 +43,7 @@ func describeStreamsGroup(client *cli.Session, name string, notFound error) (gro
 	exists := func(topic string, partition int32) bool { return int(partition) < len(topics[topic].Partitions) }
 	described := groupDescription{
 		Group: name, Type: typeStreams, State: found.State, Assignor: *cmp.Or(found.AssignorName, new("")),
-		Epoch: &found.Epoch, Coordinator: coordinator, Members: []groupMember{}, Status: streamsinfo.StatusOf(found),
+		Epoch: &found.Epoch, Coordinator: coordinator, Members: []groupMember{}, Status: tagged.StreamsStatusOf(found),
 	}
 	for i := range found.Members {
 		m := &found.Members[i]
@@ -51,8 +51,8 @@ func describeStreamsGroup(client *cli.Session, name string, notFound error) (gro
 			Member: m.MemberID, Instance: m.InstanceID, Epoch: &m.MemberEpoch, ClientID: m.ClientID, Host: m.ClientHost,
 			Assignment: inputs.Partitions(m.Assignment.ActiveTasks, exists),
 			Tasks: &memberTasks{
-				Process: m.ProcessID, Endpoint: streamsinfo.EndpointOf(m),
-				Active: streamsinfo.TaskNames(m.Assignment.ActiveTasks), Standby: streamsinfo.TaskNames(m.Assignment.StandbyTasks),
+				Process: m.ProcessID, Endpoint: tagged.StreamsEndpointOf(m),
+				Active: tagged.TaskNames(m.Assignment.ActiveTasks), Standby: tagged.TaskNames(m.Assignment.StandbyTasks),
 			},
 		})
 	}
@@ -66,7 +66,7 @@ func requestStreamsGroup(client *cli.Session, name string) (*kmsg.StreamsGroupDe
 	if coordinator.Err != nil {
 		return nil, 0, cli.KafkaError(coordinator.Err, coordinator.ErrMessage)
 	}
-	broker, request := client.Broker(int(coordinator.NodeID)), streamsinfo.NewRequest(name)
+	broker, request := client.Broker(int(coordinator.NodeID)), tagged.NewStreamsRequest(name)
 	hello := kmsg.NewPtrApiVersionsRequest()
 	hello.ClientSoftwareName, hello.ClientSoftwareVersion = "firn", "1"
 	versions, err := hello.RequestWith(client.Ctx, broker)

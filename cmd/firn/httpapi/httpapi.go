@@ -18,8 +18,8 @@ import (
 
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/internal/httpaddr"
-	"github.com/firnlog/firn/internal/keystore"
 	"github.com/firnlog/firn/internal/retry"
+	"github.com/firnlog/firn/internal/security/keystore"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/firnlog/firn/internal/human"
-	"github.com/firnlog/firn/internal/records"
+	"github.com/firnlog/firn/internal/query/records"
 	"github.com/firnlog/firn/table/rowfile"
 )
 

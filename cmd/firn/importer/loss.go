@@ -13,7 +13,7 @@ import (
 	"github.com/firnlog/firn/internal/breakage"
 	"github.com/firnlog/firn/internal/epochs"
 	"github.com/firnlog/firn/internal/kafka"
-	"github.com/firnlog/firn/internal/records"
+	"github.com/firnlog/firn/internal/query/records"
 )
 
 // markerOffsets is the number of offsets after a transaction's last record within which its commit marker is expected.

@@ -9,7 +9,7 @@ import (
 	"slices"
 
 	"github.com/firnlog/firn/internal/limit"
-	"github.com/firnlog/firn/internal/records"
+	"github.com/firnlog/firn/internal/query/records"
 	"github.com/firnlog/firn/table/archive"
 	"github.com/firnlog/firn/table/rowfile"
 )

@@ -14,7 +14,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/firnlog/firn/admin/view"
-	"github.com/firnlog/firn/internal/access"
+	"github.com/firnlog/firn/internal/security/access"
 	"github.com/firnlog/firn/internal/textfile"
 )
 

@@ -6,7 +6,7 @@ import (
 	"os"
 	"runtime/debug"
 
-	"github.com/firnlog/firn/internal/cgroup"
+	"github.com/firnlog/firn/internal/system/cgroup"
 )
 
 // leastMemory is the minimum memory that a node needs for a few topics and typical clients (see

@@ -8,8 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn/cmd/firn/cli"
-	"github.com/firnlog/firn/internal/brokerinfo"
 	"github.com/firnlog/firn/internal/retry"
+	"github.com/firnlog/firn/internal/tagged"
 )
 
 // linkPollInterval is how often a stalled producer checks whether its topic is linked and waiting for a promotion.
@@ -50,13 +50,13 @@ func (d *delivery) linkedReason(ctx context.Context) *string {
 	for _, name := range d.limits.Topics() {
 		request.Topics = append(request.Topics, kmsg.MetadataRequestTopic{Topic: &name})
 	}
-	brokerinfo.Ask(&request.UnknownTags)
+	tagged.Ask(&request.UnknownTags)
 	response, err := request.RequestWith(ctx, d.client.Client)
 	if err != nil {
 		return nil
 	}
 	for _, topic := range response.Topics {
-		if link := brokerinfo.LinkIn(&topic); link != "" && topic.Topic != nil {
+		if link := tagged.LinkIn(&topic); link != "" && topic.Topic != nil {
 			return new(fmt.Sprintf("topic %s is a read-only copy until `firn link promote %s`", *topic.Topic,
 				cli.Printable(link)))
 		}

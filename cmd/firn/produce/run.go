@@ -14,7 +14,7 @@ import (
 
 	"github.com/firnlog/firn/cmd/firn/cli"
 	"github.com/firnlog/firn/internal/human"
-	"github.com/firnlog/firn/internal/records"
+	"github.com/firnlog/firn/internal/query/records"
 )
 
 func (p *produceRequest) run(cmd *cobra.Command, brokers *cli.BrokerFlag) error {

@@ -7,7 +7,7 @@ import (
 
 	"github.com/firnlog/firn/internal/human"
 	"github.com/firnlog/firn/internal/kafka"
-	"github.com/firnlog/firn/internal/records"
+	"github.com/firnlog/firn/internal/query/records"
 	"github.com/firnlog/firn/table/source"
 	"github.com/firnlog/firn/tiering/backup"
 	"github.com/firnlog/firn/tiering/bulk"

@@ -13,8 +13,8 @@ import (
 
 	"github.com/firnlog/firn/broker/record/selector"
 	"github.com/firnlog/firn/cmd/firn/cli"
-	"github.com/firnlog/firn/internal/records"
-	"github.com/firnlog/firn/internal/where"
+	"github.com/firnlog/firn/internal/query/records"
+	"github.com/firnlog/firn/internal/query/where"
 )
 
 // FilterFlags are the flags that select records by timestamp and content.

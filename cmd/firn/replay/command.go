@@ -14,7 +14,7 @@ import (
 	"github.com/firnlog/firn/cmd/firn/reader"
 	"github.com/firnlog/firn/cmd/firn/scan"
 	"github.com/firnlog/firn/cmd/firn/topic"
-	"github.com/firnlog/firn/internal/records"
+	"github.com/firnlog/firn/internal/query/records"
 )
 
 // request holds the flags of `firn replay`.

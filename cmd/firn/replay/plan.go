@@ -13,8 +13,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/firnlog/firn/internal/kafka"
-	"github.com/firnlog/firn/internal/records"
-	"github.com/firnlog/firn/internal/where"
+	"github.com/firnlog/firn/internal/query/records"
+	"github.com/firnlog/firn/internal/query/where"
 )
 
 // A plan that follows another or copies schemas has laterPlanVersion, so that release 0.7 does not resume it.

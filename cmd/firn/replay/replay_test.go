@@ -24,7 +24,7 @@ import (
 	"github.com/firnlog/firn/cmd/firn/schemas"
 	"github.com/firnlog/firn/cmd/firn/topic"
 	"github.com/firnlog/firn/firntest"
-	"github.com/firnlog/firn/internal/records"
+	"github.com/firnlog/firn/internal/query/records"
 )
 
 const someTime = 1_700_000_000_000

@@ -13,8 +13,8 @@ import (
 	"github.com/firnlog/firn/cmd/firn/importer"
 	"github.com/firnlog/firn/cmd/firn/scan"
 	"github.com/firnlog/firn/internal/human"
+	"github.com/firnlog/firn/internal/query/where"
 	"github.com/firnlog/firn/internal/schema"
-	"github.com/firnlog/firn/internal/where"
 )
 
 // job holds the state of one run of `firn replay`.

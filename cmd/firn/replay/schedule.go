@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/firnlog/firn/internal/human"
-	"github.com/firnlog/firn/internal/records"
+	"github.com/firnlog/firn/internal/query/records"
 )
 
 // lookBackParts makes a later run look back a tenth further than --since says, as far as an earlier window has reached.

@@ -9,7 +9,7 @@ import (
 	"github.com/firnlog/firn/cmd/firn/reader"
 	"github.com/firnlog/firn/cmd/firn/scan"
 	"github.com/firnlog/firn/internal/limit"
-	"github.com/firnlog/firn/internal/records"
+	"github.com/firnlog/firn/internal/query/records"
 )
 
 const (

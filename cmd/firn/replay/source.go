@@ -11,7 +11,7 @@ import (
 	"github.com/firnlog/firn/cmd/firn/reader"
 	"github.com/firnlog/firn/internal/epochs"
 	"github.com/firnlog/firn/internal/kafka"
-	"github.com/firnlog/firn/internal/records"
+	"github.com/firnlog/firn/internal/query/records"
 	"github.com/firnlog/firn/table/source"
 )
 

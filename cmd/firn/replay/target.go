@@ -15,7 +15,7 @@ import (
 	"github.com/firnlog/firn/cmd/firn/topic"
 	"github.com/firnlog/firn/internal/human"
 	"github.com/firnlog/firn/internal/kafka"
-	"github.com/firnlog/firn/internal/records"
+	"github.com/firnlog/firn/internal/query/records"
 	"github.com/firnlog/firn/internal/schema"
 )
 

@@ -15,8 +15,8 @@ import (
 	"github.com/firnlog/firn/cmd/firn/reader"
 	"github.com/firnlog/firn/cmd/firn/scan"
 	"github.com/firnlog/firn/internal/human"
+	"github.com/firnlog/firn/internal/query/where"
 	"github.com/firnlog/firn/internal/schema"
-	"github.com/firnlog/firn/internal/where"
 )
 
 // prepareSelection sets j.decode and j.tester. With --decode, it checks that the source has a schema registry.

@@ -9,8 +9,8 @@ import (
 
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/broker/record/selector"
-	"github.com/firnlog/firn/internal/records"
-	"github.com/firnlog/firn/internal/where"
+	"github.com/firnlog/firn/internal/query/records"
+	"github.com/firnlog/firn/internal/query/where"
 	"github.com/firnlog/firn/table/source"
 )
 

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/firnlog/firn/cmd/firn/cli"
-	"github.com/firnlog/firn/internal/keystore"
+	"github.com/firnlog/firn/internal/security/keystore"
 )
 
 // maxStoreBytes limits how much of a certificate or key store file is read. A key with its certificate chain is far

@@ -9,7 +9,7 @@ import (
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/cmd/firn/cli"
 	"github.com/firnlog/firn/internal/human"
-	"github.com/firnlog/firn/internal/skip"
+	"github.com/firnlog/firn/internal/query/skip"
 )
 
 // writeIndexes prints a line for each topic with firn.index. The partitions of a topic must be adjacent.

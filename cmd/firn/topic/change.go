@@ -7,9 +7,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/firnlog/firn/internal/brokerinfo"
 	"github.com/firnlog/firn/internal/removal"
 	"github.com/firnlog/firn/internal/settings"
+	"github.com/firnlog/firn/internal/tagged"
 )
 
 const (
@@ -92,7 +92,7 @@ func (c Change) apply(configs []kmsg.DescribeConfigsResponseResourceConfig) (bef
 func (c Change) remaining(config *kmsg.DescribeConfigsResponseResourceConfig,
 ) []kmsg.DescribeConfigsResponseResourceConfigConfigSynonym {
 	synonyms := config.ConfigSynonyms
-	if c.Source != kmsg.ConfigSourceDynamicTopicConfig && brokerinfo.KeptFrom(config) != "" && len(synonyms) > 0 {
+	if c.Source != kmsg.ConfigSourceDynamicTopicConfig && tagged.KeptFrom(config) != "" && len(synonyms) > 0 {
 		return synonyms[1:]
 	}
 	return synonyms

@@ -11,9 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn/cmd/firn/cli"
-	"github.com/firnlog/firn/internal/brokerinfo"
 	"github.com/firnlog/firn/internal/human"
 	"github.com/firnlog/firn/internal/removal"
+	"github.com/firnlog/firn/internal/tagged"
 )
 
 func deleteCommand() *cobra.Command {
@@ -143,7 +143,7 @@ func deleteTopics(client *cli.Session, names []string) (*deletions, error) {
 	for i := range names {
 		request.Topics = append(request.Topics, kmsg.DeleteTopicsRequestTopic{Topic: &names[i]})
 	}
-	brokerinfo.Ask(&request.UnknownTags)
+	tagged.Ask(&request.UnknownTags)
 	sent := time.Now()
 	response, err := request.RequestWith(client.Ctx, client.Client)
 	if err != nil {
@@ -166,7 +166,7 @@ func deleteOutcome(names []string, response *kmsg.DeleteTopicsResponse, sent tim
 		if answer := answers[name]; answer != nil {
 			err = cli.ResponseError(answer.ErrorCode, answer.ErrorMessage)
 			var ms int64
-			if ms, outcome.Undo = brokerinfo.UndoIn(answer); outcome.Undo && ms != brokerinfo.Forever {
+			if ms, outcome.Undo = tagged.UndoIn(answer); outcome.Undo && ms != tagged.Forever {
 				outcome.UndoUntil = sent.Add(time.Duration(ms) * time.Millisecond).UTC().Format(time.RFC3339)
 			}
 		}

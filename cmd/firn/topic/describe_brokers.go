@@ -13,8 +13,8 @@ import (
 
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/cmd/firn/cli"
-	"github.com/firnlog/firn/internal/brokerinfo"
 	"github.com/firnlog/firn/internal/human"
+	"github.com/firnlog/firn/internal/tagged"
 )
 
 // brokerStates records which brokers respond to `topic describe`, and which have stale metadata. Brokers must be
@@ -67,10 +67,10 @@ func probeBroker(ctx context.Context, broker kmsg.Requestor) (time.Duration, err
 		return 0, err
 	}
 	request := kmsg.NewPtrDescribeClusterRequest()
-	brokerinfo.Ask(&request.UnknownTags)
-	var status brokerinfo.Status
+	tagged.Ask(&request.UnknownTags)
+	var status tagged.Status
 	if response, err := request.RequestWith(ctx, broker); err == nil { // older Kafka brokers lack this API
-		status, _ = brokerinfo.StatusIn(response)
+		status, _ = tagged.StatusIn(response)
 	}
 	return status.MetadataAge, nil
 }
@@ -125,7 +125,7 @@ func topicMetadata(client *cli.Session, names []string) (kadm.TopicDetails, *bro
 	for _, name := range names {
 		request.Topics = append(request.Topics, kmsg.MetadataRequestTopic{Topic: &name})
 	}
-	brokerinfo.Ask(&request.UnknownTags)
+	tagged.Ask(&request.UnknownTags)
 	response, err := client.AskSeeds(request)
 	if err != nil {
 		return nil, nil, err
@@ -153,8 +153,8 @@ func topicMetadata(client *cli.Session, names []string) (kadm.TopicDetails, *bro
 			}
 		}
 		topics[detail.Topic] = detail
-		states.links[detail.Topic] = brokerinfo.LinkIn(&topic)
-		if source, found := brokerinfo.SourceIn(&topic); found {
+		states.links[detail.Topic] = tagged.LinkIn(&topic)
+		if source, found := tagged.SourceIn(&topic); found {
 			states.sources[detail.Topic] = &view.TopicSource{Cluster: source.Cluster.Hex(), Topic: source.Topic}
 		}
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn/cmd/firn/cli"
-	"github.com/firnlog/firn/internal/brokerinfo"
+	"github.com/firnlog/firn/internal/tagged"
 )
 
 const (
@@ -24,7 +24,7 @@ const (
 type leaderFacts struct {
 	offsets   cli.TopicOffsets
 	logEnds   cli.ListedOffsets // including uncommitted records
-	followers map[replicaKey]brokerinfo.Follower
+	followers map[replicaKey]tagged.Follower
 }
 
 // askLeaders lists the offsets of all partitions whose leader is responding. It queries each leader separately and in
@@ -39,7 +39,7 @@ func askLeaders(brokers *brokerStates, topics kadm.TopicDetails) *leaderFacts {
 			led[p.Leader] = set
 		}
 	})
-	f := &leaderFacts{followers: map[replicaKey]brokerinfo.Follower{}}
+	f := &leaderFacts{followers: map[replicaKey]tagged.Follower{}}
 	var asking sync.WaitGroup
 	var mu sync.Mutex // guards f
 	for leader, partitions := range led {
@@ -62,7 +62,7 @@ func askLeaders(brokers *brokerStates, topics kadm.TopicDetails) *leaderFacts {
 				}
 				request := offsetsRequest(partitions, query.replica, query.timestamp)
 				if query.replica == debuggingReplica {
-					brokerinfo.Ask(&request.UnknownTags)
+					tagged.Ask(&request.UnknownTags)
 				}
 				response, err := listOffsets(ctx, brokers.client.Broker(int(leader)), request, query.into == &f.offsets.Start)
 				if err != nil {
@@ -116,7 +116,7 @@ func (f *leaderFacts) add(into *cli.ListedOffsets, response *kmsg.ListOffsetsRes
 		for i := range topic.Partitions {
 			p := &topic.Partitions[i]
 			(*into)[topic.Topic][p.Partition] = kadm.ListedOffset{Offset: p.Offset, Err: kerr.ErrorForCode(p.ErrorCode)}
-			for _, follower := range brokerinfo.FollowersIn(p) {
+			for _, follower := range tagged.FollowersIn(p) {
 				f.followers[replicaKey{topic.Topic, p.Partition, follower.Broker}] = follower
 			}
 		}

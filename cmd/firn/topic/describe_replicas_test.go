@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/firnlog/firn/cmd/firn/cli"
-	"github.com/firnlog/firn/internal/brokerinfo"
+	"github.com/firnlog/firn/internal/tagged"
 )
 
 func TestFollowersAreShownWithTheirLagAndMoves(t *testing.T) {
@@ -47,7 +47,7 @@ func TestLagIsMeasuredAgainstTheLeadersLog(t *testing.T) {
 		ends: map[replicaKey]int64{{"t", 0, 2}: 100, {"t", 1, 1}: 7},
 		leaders: leaderFacts{
 			logEnds: cli.ListedOffsets{"t": {0: {Offset: 150}, 1: {Offset: 9}}},
-			followers: map[replicaKey]brokerinfo.Follower{
+			followers: map[replicaKey]tagged.Follower{
 				{"t", 0, 2}: {EndOffset: 100, Records: 50, Millis: 15_200},
 				{"t", 0, 3}: {EndOffset: 149, Records: 1, Millis: 2},
 			},

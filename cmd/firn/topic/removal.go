@@ -11,9 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn/cmd/firn/cli"
-	"github.com/firnlog/firn/internal/brokerinfo"
 	"github.com/firnlog/firn/internal/removal"
 	"github.com/firnlog/firn/internal/settings"
+	"github.com/firnlog/firn/internal/tagged"
 )
 
 // countTimeout limits each check that precedes a change.
@@ -120,7 +120,7 @@ func describeSettings(client *cli.Session, broker kmsg.Requestor, names, keys []
 		resource := kmsg.DescribeConfigsRequestResource{
 			ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name, ConfigNames: keys,
 		}
-		brokerinfo.Ask(&resource.UnknownTags)
+		tagged.Ask(&resource.UnknownTags)
 		request.Resources = append(request.Resources, resource)
 	}
 	response, err := request.RequestWith(client.Ctx, broker)

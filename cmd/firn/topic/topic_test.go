@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn/cmd/firn/cli"
-	"github.com/firnlog/firn/internal/brokerinfo"
+	"github.com/firnlog/firn/internal/tagged"
 )
 
 // TestOnlyTheNamedSettingsChange: the request holds one operation for each setting named and none for others.
@@ -81,8 +81,8 @@ func TestDeleteSaysUntilWhenItCanBeUndone(t *testing.T) {
 	response := &kmsg.DeleteTopicsResponse{
 		Topics: []kmsg.DeleteTopicsResponseTopic{{Topic: new("final")}, {Topic: new("hour")}, {Topic: new("kept")}},
 	}
-	brokerinfo.AddUndo(&response.Topics[1], 3_600_000)
-	brokerinfo.AddUndo(&response.Topics[2], brokerinfo.Forever)
+	tagged.AddUndo(&response.Topics[1], 3_600_000)
+	tagged.AddUndo(&response.Topics[2], tagged.Forever)
 	deleted, err := deleteOutcome([]string{"final", "hour", "kept"}, response, time.Date(2030, 1, 2, 3, 4, 5, 0, time.UTC))
 	if err != nil {
 		t.Fatal(err)

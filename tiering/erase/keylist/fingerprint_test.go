@@ -4,7 +4,7 @@ import (
 	"encoding/hex"
 	"testing"
 
-	"github.com/firnlog/firn/internal/golden"
+	"github.com/firnlog/firn/internal/testing/golden"
 )
 
 func TestAStoredFingerprintDistinguishesTheRecordsAtAnOffset(t *testing.T) {

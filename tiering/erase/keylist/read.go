@@ -15,7 +15,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/firnlog/firn/internal/kafka"
-	"github.com/firnlog/firn/internal/records"
+	"github.com/firnlog/firn/internal/query/records"
 	"github.com/firnlog/firn/internal/textfile"
 )
 

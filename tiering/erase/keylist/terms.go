@@ -12,8 +12,8 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/firnlog/firn/internal/query/term"
 	"github.com/firnlog/firn/internal/schema"
-	"github.com/firnlog/firn/internal/term"
 )
 
 // maxTerms and maxTermBytes limit the fields and headers of a list, whose names the metadata stores too.

@@ -9,9 +9,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/firnlog/firn/internal/golden"
 	"github.com/firnlog/firn/internal/schema"
 	"github.com/firnlog/firn/internal/schema/format"
+	"github.com/firnlog/firn/internal/testing/golden"
 )
 
 // renaming is a registry in whose second schema the field id is called who.

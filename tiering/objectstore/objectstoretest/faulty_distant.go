@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/firnlog/firn/internal/retry"
-	"github.com/firnlog/firn/internal/watchdog"
+	"github.com/firnlog/firn/internal/system/watchdog"
 )
 
 // Distant models the latency and throughput of Amazon S3, for tests and benchmarks. The first byte takes 20 to 40 ms,

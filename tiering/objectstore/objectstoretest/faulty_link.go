@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/firnlog/firn/internal/retry"
-	"github.com/firnlog/firn/internal/watchdog"
+	"github.com/firnlog/firn/internal/system/watchdog"
 )
 
 // Link is a simulated network link. The transfers in progress share its bandwidth equally.

@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"syscall"
 
-	"github.com/firnlog/firn/internal/watchdog"
+	"github.com/firnlog/firn/internal/system/watchdog"
 )
 
 // socketConn pairs a wrapped net.Conn with its underlying socket, which the wrapper would otherwise hide.

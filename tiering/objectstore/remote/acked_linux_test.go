@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/firnlog/firn/internal/watchdog"
+	"github.com/firnlog/firn/internal/system/watchdog"
 )
 
 // The body reports nothing, and the server responds only after the client has seen progress.

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/firnlog/firn/internal/limit"
-	"github.com/firnlog/firn/internal/watchdog"
+	"github.com/firnlog/firn/internal/system/watchdog"
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"github.com/firnlog/firn/internal/retry"
 	"github.com/firnlog/firn/internal/storeurl"
-	"github.com/firnlog/firn/internal/watchdog"
+	"github.com/firnlog/firn/internal/system/watchdog"
 )
 
 // trickle is a body of which 100 bytes arrive each second.

@@ -1,0 +1,11 @@
+package routes
+
+import (
+	"testing"
+
+	"github.com/firnlog/firn/internal/testing/released"
+)
+
+func TestReleasedRPCFieldsStay(t *testing.T) {
+	released.CheckRPC(t, compactionRPC)
+}
