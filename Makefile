@@ -31,36 +31,29 @@ SCENARIOS := ./integration $(addprefix ./integration/,replication restore tiered
 	cleaner httpapi erasure security registry importing)
 # The packages whose tests need no other program, even with the tag integration.
 IN_PROCESS = $(shell $(GO) list ./... | grep -vE '/integration(/|$$)') $(SCENARIOS)
-# What `make race` tests. All of it by default; `make ci` looks where goroutines meet, which is what time allows.
+# What `make race` tests. All of it by default; `make compat` looks where goroutines meet, which is what time allows.
 RACE ?= $(IN_PROCESS)
-RACE_CI := ./broker/coordinator ./broker/purgatory ./broker/replica ./broker/server ./broker/txn
-# `make race-sample` runs these scenarios, in which all parts work together.
-RACE_SAMPLE := ClassicGroupSharesTopic ClientsReachHTTPEndpoints CompactionRewritesRemoteSegments \
-	ConcurrentRegistrationsSurviveAFailOver ConsoleShowsAllTopicsAndTrafficOnEveryNode ConsumerGroupSharesTopic \
-	CorruptReplicaIsReplacedWhileBrokerRuns LogDirectoryMovesUnderLoad MergeJoinsSmallObjectsThatSurviveRestore \
-	QuotaIsSharedByConnectionsOfEntity ReassignmentUnderLoad ReplicationLosesNothingWhenLeadersCrash \
-	RestoreNeedsOnlyTheBucket SASLUserIsDeletedUnderLoad SearchCoversAllPartitionsAndTiersFromAnyNode \
-	TLSRenewsCertificatesAndRemovesCAUnderLoad TablesFollowTheLeaderOfPartitionZero \
-	TieredReplicaLeadersCrashWithoutLoss TransactionEndsAlthoughLeadersCrash UploadMovesRecordsToBucketAndServesThem \
-	VoterSetGrowsFromSingleNode
-RACE_SAMPLE_PACKAGES = $(sort $(dir $(shell grep -l $(RACE_SAMPLE:%=-e '^func Test%') $(SCENARIOS:%=%/*_test.go))))
-# Names of tests, or parts of them, for `make race`.
+RACE_COMPAT := ./broker/coordinator ./broker/purgatory ./broker/replica ./broker/server ./broker/txn
+# Names of tests, or parts of them.
 TESTS ?= .
+# The suite whose slow tests run: gate, compat or release. All three by default.
+SUITE ?=
+# The order of goroutines in fake time. The three suites use 0, and `make explore` others.
+SCHEDULE ?= 0
 
-# The packages with tests behind the tag integration, except that of `make faults`.
-TAGGED = $(addprefix ./,$(sort $(dir $(shell git grep -l '^//go:build.*integration' -- '*_test.go' ':!integration/faults'))))
-# Those of them that run in fake time, so that a lack of CPU cannot fail them. The others have real deadlines.
+# $(call packages-with,PATTERN) lists the packages with a line of a test file that starts so.
+packages-with = $(addprefix ./,$(sort $(dir $(shell git grep -l --untracked '^$1' -- '*_test.go'))))
+# The packages whose slow tests run in fake time, so that a lack of CPU cannot fail them. The others have real deadlines.
 # The largest of each kind start first, so that none of them runs alone at the end.
-FAKE_TIME := $(addsuffix /,$(addprefix ./integration/,backup link scale readreplica wide simulation) $(SCENARIOS) \
-	./table/export ./table/maintain ./tiering)
+FAKE_TIME := $(addsuffix /,$(addprefix ./integration/,backup link) $(SCENARIOS) \
+	$(addprefix ./integration/,scale readreplica wide simulation) ./table/export ./table/maintain ./tiering)
 LARGEST := $(patsubst %,./integration/%/,process clients upgrade) ./cmd/firn/ ./integration/tables/
-REAL_TIME = $(LARGEST) $(filter-out $(LARGEST) $(FAKE_TIME),$(TAGGED))
-# $(call tagged-tests,PACKAGES,BUILD FLAGS) runs the tests that `make test` leaves out.
-tagged-tests = $(GO) test $2 -vet=off -count=1 -timeout 40m \
-	-skip "^($$($(call untagged-tests,$1) | paste -s -d '|' -))$$" $1
-# A name that also occurs in a file with a build constraint is not listed.
-untagged-tests = comm -23 <(grep -L '^//go:build' $(1:%=%*_test.go) | $(TEST_NAMES)) \
-	<(grep -l '^//go:build' $(1:%=%*_test.go) | $(TEST_NAMES))
+REAL_TIME = $(LARGEST) $(filter-out $(LARGEST) $(FAKE_TIME) ./integration/faults/,$(call packages-with,//go:build.*integration))
+# $(call slow-packages,PACKAGES,DEFAULT SUITE) leaves out the packages in which no test names another suite that is asked for.
+slow-packages = $(or $(PACKAGES),$(if $(filter-out $2,$(SUITE)),$(filter $(call packages-with,//suite:$(SUITE)),$1),$1))
+# $(call slow-tests,PACKAGES,FLAGS) gives go test the packages, and lets integration/suite choose among their tests.
+slow-tests = $(if $(filter-out .,$(value TESTS)),$(call require-tests,$1,$(value TESTS))) -vet=off -count=1 -timeout 60m \
+	-exec '$(BIN)/suite -suite=$(SUITE) -tests=$(value TESTS) -root=$(CURDIR) $2' $1 $(ARGS)
 # Reads file names, and prints the names of their tests.
 TEST_NAMES := xargs grep -ohE '^func (Test|Fuzz|Example)[[:alnum:]_]*' | cut -c 6- | sort -u
 
@@ -70,6 +63,60 @@ select = $(call require-tests,$1,$2)$1 -run '$(subst $() ,|,$(strip $2))'
 require-tests = $(foreach pattern,$(call unmatched,$1,$2),$(error no test in $1 matches $(pattern)))
 unmatched = $(shell names=$$(find $$($(GO) list -e -find -f '{{.Dir}}' $1) -maxdepth 1 -name '*_test.go' | $(TEST_NAMES) || true); \
 	for pattern in $(2:%='%'); do grep -qE "$${pattern%%/*}" <<<"$$names" || echo "$$pattern"; done)
+
+# $(STEP)-TARGET NAME COMMAND times a step, and continues if it fails. Without a command it prints the summary, and fails if
+# a step has.
+STEPS := $(CURDIR)/.cache/steps
+STEP := .ci/step $(STEPS)
+
+##@ Suites
+
+.PHONY: check
+check: test ## the gate: the quick tests, the scenarios, 20 seeds and a few real processes; needs Go and kcat
+	@$(MAKE) check-rest
+
+.PHONY: check-rest
+check-rest: export FIRN_CI := 1
+check-rest:
+	@rm -f $(STEPS)-$@ $(STEPS)-$@.cpu
+	@$(STEP)-$@ scenarios $(MAKE) scenarios SUITE=gate CPU_LOG=$(STEPS)-$@.cpu
+	@$(STEP)-$@ simulate $(MAKE) simulate SEEDS=20 TIMEOUT=15m
+	@$(STEP)-$@ real-time $(MAKE) real-time SUITE=gate
+	@echo "=== The gate's twenty slowest scenarios, in CPU time. One above two seconds needs //suite:compat"
+	@sort -rn $(STEPS)-$@.cpu | sed -n 1,20p
+	@$(STEP)-$@
+
+COMPAT_TOOLS := build suite versitygw gopeers python iceberg iceberg-servlet node java console-tools \
+	$(TOOLS)/golangci-lint $(TOOLS)/helm
+
+# Tests of real processes often wait. The steps that have no real deadlines use that time, at the lowest priority.
+.PHONY: compat compat-foreground compat-background
+compat: export FIRN_CI := 1
+compat: ## stage two: the linter, an S3 server, other clients, tables, the console, slower scenarios and some races
+	@rm -f $(STEPS)-compat
+	@$(STEP)-compat tools $(MAKE) -j 2 test-patterns $(COMPAT_TOOLS)
+	@$(STEP)-compat race $(MAKE) race RACE="$(RACE_COMPAT)"
+	@$(MAKE) -j 2 compat-foreground compat-background
+	@$(STEP)-compat
+
+compat-foreground:
+	@$(STEP)-compat real-time $(MAKE) real-time SUITE=compat
+	@$(STEP)-compat console $(MAKE) console
+
+compat-background:
+	@$(STEP)-compat 'scenarios (background)' nice -n 19 $(MAKE) scenarios SUITE=compat
+	@$(STEP)-compat 'lint (background)' nice -n 19 $(MAKE) lint
+	@$(STEP)-compat 'packaging (background)' nice -n 19 $(MAKE) check-packaging
+
+RELEASE_CHECKS := 'scenarios SUITE=release' 'real-time SUITE=release' race-sample faults upgrades breakages explore \
+	long-packaging
+
+.PHONY: release-checks
+release-checks: export FIRN_CI := 1
+release-checks: $(COMPAT_TOOLS) ## stage three, before a release: the slowest tests, faults, upgrades, breakages, new seeds and packages
+	@rm -f $(STEPS)-$@
+	@for check in $(RELEASE_CHECKS); do $(STEP)-$@ "$$check" $(MAKE) $$check; done
+	@$(STEP)-$@
 
 ##@ Everyday
 
@@ -86,16 +133,32 @@ build: ## build bin/firn, a static binary
 test: ## run the quick tests, which need only Go
 	$(GO) test ./...
 
-.PHONY: integration real-time fake-time
-integration: real-time fake-time ## run the slow tests: both of the following
-
-real-time: build versitygw gopeers ## test the binary with an S3 server and third-party clients (FIRN_CI=1 fails on a missing tool)
-	@$(call tagged-tests,$(REAL_TIME),-tags integration)
-	$(GO) -C $(PROMQL) test -count=1 ./...
+.PHONY: suite
+suite:
+	@$(GO) build -o $(BIN)/suite ./integration/suite
 
 # They share the build of the simulation.
-fake-time: ## run the scenarios and other slow tests in fake time
-	@flags=$$($(SIMULATE) -print-build-flags); $(call tagged-tests,$(FAKE_TIME),$$flags)
+.PHONY: scenarios
+scenarios: suite ## run the slow tests in fake time (PACKAGES= TESTS=pattern SUITE= SCHEDULE= ARGS=-v)
+	@flags=$$($(SIMULATE) -print-build-flags); $(GO) test $$flags \
+	  $(call slow-tests,$(call slow-packages,$(FAKE_TIME),gate),-fake-time -schedule=$(SCHEDULE) -cpu-log=$(CPU_LOG))
+
+.PHONY: real-time
+real-time: build suite $(if $(filter gate,$(SUITE)),,versitygw gopeers) ## run the other slow tests, with real processes and clients (PACKAGES= TESTS= SUITE=; FIRN_CI=1 fails on a missing tool)
+	@$(GO) test -tags integration $(call slow-tests,$(call slow-packages,$(REAL_TIME),compat))
+
+.PHONY: integration
+integration: real-time scenarios ## run the slow tests of all three suites
+
+# The clock gives each run seeds and a schedule that no earlier one has had.
+.PHONY: explore
+explore: FOR ?= 20m
+explore: ## look for new faults: run the scenarios with a new schedule, and simulate new seeds (FOR=20m)
+	@rm -f $(STEPS)-$@
+	@fresh=$$(date +%s); \
+	  $(STEP)-$@ "scenarios with schedule $$fresh" $(MAKE) scenarios SCHEDULE=$$fresh; \
+	  $(STEP)-$@ "seeds from $${fresh}000" $(MAKE) simulate FIRST=$${fresh}000 FOR=$(FOR)
+	@$(STEP)-$@
 
 FAULTS = $(GO) test -tags integration -count=1 -v ./integration/faults
 
@@ -116,9 +179,10 @@ race: ## run tests with the race detector (RACE=packages TESTS=names); needs a C
 	  $(call select,$(RACE),$(TESTS))
 
 .PHONY: race-sample
-race-sample: ## run the tests of whole nodes and a sample of the scenarios with the race detector
-	$(MAKE) race RACE="./node ./metastore/raftlog"
-	$(MAKE) race RACE="$(RACE_SAMPLE_PACKAGES)" TESTS="$(RACE_SAMPLE)"
+race-sample: SUITE := race
+race-sample: suite ## run the tests of whole nodes, and the scenarios with //suite:race, with the race detector
+	$(MAKE) race RACE="./node ./metastore/raftlog ./integration"
+	CGO_ENABLED=1 $(GO) test -race -tags integration -cpu 1 $(call slow-tests,$(call slow-packages,$(FAKE_TIME)))
 
 BREAKAGES := $(shell sed -n 's/.*chosen == "\(.*\)"/\1/p' internal/breakage/enabled.go)
 # A variable that is set becomes a flag of the runner, which has the defaults. docs/internals/simulation.md describes them.
@@ -149,7 +213,7 @@ fuzz: ## run each fuzz target for FUZZTIME (20s)
 
 .PHONY: references
 references: ## regenerate the generated pages of docs/reference
-	$(GO) test -count=1 $(call select,./internal/lint,^TestTheSettingsReferenceIsCurrent$$) -args -rewrite
+	$(GO) test -count=1 $(call select,./internal/testing/lint,^TestTheSettingsReferenceIsCurrent$$) -args -rewrite
 	$(GO) test -count=1 $(call select,./cmd/firn,^TestTheCommandReferenceIsCurrent$$) -args -rewrite
 	$(GO) test -count=1 $(call select,./node,^TestTheHTTPReferenceIsCurrent$$) -args -rewrite
 
@@ -166,34 +230,7 @@ lint: $(TOOLS)/golangci-lint ## run gofmt, go vet and golangci-lint
 .PHONY: test-patterns
 test-patterns:
 	$(call require-tests,./integration/tiered ./compaction ./node,$(RACE_SKIP))
-	$(MAKE) --dry-run $(LONG_PARTS) race-sample soak references released-data >/dev/null
-
-# $(STEP) NAME COMMAND times a step, and continues if it fails. $(STEP) alone prints the summary, and fails if a step has.
-STEPS := $(CURDIR)/.cache/steps
-STEP := .ci/step $(STEPS)
-CI_TOOLS := build versitygw gopeers python iceberg iceberg-servlet node java console-tools $(TOOLS)/golangci-lint
-
-# Tests of real processes often wait. The steps that have no real deadlines use that time, at the lowest priority.
-.PHONY: ci ci-foreground ci-background
-ci: export FIRN_CPU_LOG := $(CURDIR)/.cache/scenarios
-ci: ## run everything that CI runs after `make test`, and print the times of the steps and the slowest scenarios
-	@rm -f $(STEPS) $(FIRN_CPU_LOG)
-	@$(STEP) tools $(MAKE) -j 2 test-patterns $(CI_TOOLS)
-	@$(STEP) race $(MAKE) race RACE="$(RACE_CI)" FIRN_CPU_LOG=
-	@FIRN_CI=1 $(MAKE) -j 2 ci-foreground ci-background
-	@FIRN_CI=1 $(STEP) faults $(MAKE) faults
-	@echo "=== The twenty scenarios with the most CPU time"
-	@sort -rn $(FIRN_CPU_LOG) | sed -n 1,20p
-	@$(STEP)
-
-ci-foreground:
-	@$(STEP) real-time $(MAKE) real-time
-	@$(STEP) console $(MAKE) console
-
-ci-background:
-	@$(STEP) 'fake-time (background)' nice -n 19 $(MAKE) fake-time
-	@$(STEP) 'lint (background)' nice -n 19 $(MAKE) lint
-	@$(STEP) 'simulate (background)' nice -n 19 $(MAKE) simulate SEEDS=40 TIMEOUT=15m
+	$(MAKE) --dry-run $(LONG_PARTS) soak references released-data >/dev/null
 
 .PHONY: clean
 clean: ## remove bin and .cache

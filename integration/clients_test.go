@@ -22,7 +22,7 @@ import (
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/integration/machine"
 	"github.com/firnlog/firn/integration/testbed"
-	"github.com/firnlog/firn/internal/records"
+	"github.com/firnlog/firn/internal/query/records"
 )
 
 // varied are records as different as a client can send them: null and empty keys and values, headers, one byte to
@@ -258,6 +258,7 @@ func TestClientsProduceConcurrentlyToOnePartition(t *testing.T) {
 	})
 }
 
+//suite:race
 func TestClientsReachHTTPEndpoints(t *testing.T) {
 	testbed.InScenario(t, 26, nil, func(s *testbed.Scenario) {
 		s.CreateTopic("events", 1, nil)

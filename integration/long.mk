@@ -16,7 +16,7 @@ REPLAY_MB ?= 5000
 RACE_LONG := $(SCENARIOS) ./tiering ./cmd/firn/export ./cmd/firn/importer
 RACE_PARTS := ./node/... ./cluster/peers ./cluster/rebalance ./cluster/registration \
 	./broker/api ./broker/group/... ./broker/share/... ./broker/storage ./broker/wire ./admin/... ./broker/auth/... \
-	./broker/quota ./internal/keystore ./compaction ./internal/heavy \
+	./broker/quota ./internal/security/keystore ./compaction ./internal/heavy \
 	./internal/network ./internal/vfs ./metastore/... ./retention $(patsubst %/doc.go,./%,$(wildcard tiering/*/doc.go tiering/objectstore/*/doc.go))
 
 ##@ Long tests
@@ -195,28 +195,19 @@ bench: $(TOOLS)/benchstat ## run the hot path benchmarks and compare with a save
 # The client has a processor of its own, 1; the brokers get 0. See docs/internals/testing.md.
 .PHONY: bench-kafka
 bench-kafka: $(if $(findstring rdkafka,$(ROWS))$(filter all,$(ROWS)),rdkafka)
-bench-kafka: $(if $(findstring spark,$(ROWS))$(filter all,$(ROWS)),spark)
 bench-kafka: $(if $(findstring failover,$(ROWS))$(findstring s3-,$(ROWS))$(filter all goals,$(ROWS)),python)
 bench-kafka: build versitygw kafka-lib $(if $(BASE),$(CACHE)/release/$(BASE)/firn) ## benchmark against Apache Kafka (ROWS=list|goals|all|names EFFORT=brief|quick BLOCKS= BASE=commit)
 	$(GO) build -o $(BIN)/bench ./integration/bench
 	@mkdir -p $(CACHE)/bench
 	taskset --cpu-list 1 $(BIN)/bench -rows '$(ROWS)' -effort $(EFFORT) -blocks $(BLOCKS) -scratch $(SCRATCH) \
 	  $(if $(BASE),-earlier $(CACHE)/release/$(BASE)/firn) \
-	  $(if $(BASE)$(filter quick,$(EFFORT)),-results $(BENCH_RESULTS).json -page $(BENCH_RESULTS).md -summary '')
+	  $(if $(BASE)$(filter quick,$(EFFORT)),-results $(BENCH_RESULTS).json -page '')
 
 .PHONY: bench-page
-bench-page: ## regenerate both benchmark pages from docs/internals/benchmarks.json
+bench-page: ## regenerate docs/benchmarks.md from docs/internals/benchmarks.json
 	$(GO) run ./integration/bench -rows none
 
 ##@ Releases
-
-RELEASE_CHECKS := race-sample upgrades breakages long-seeds long-backup long-disasters long-tables long-packaging
-
-.PHONY: release-checks
-release-checks: ## run what every release must pass besides CI; takes hours
-	@rm -f $(STEPS)
-	@for check in $(RELEASE_CHECKS); do $(STEP) $$check $(MAKE) $$check; done
-	@$(STEP)
 
 # What `make release` builds for.
 TARGETS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
@@ -226,6 +217,11 @@ RELEASE_TOOLS = GO=$(GO) HELM=$(FIRN_HELM) NFPM=$(TOOLS)/nfpm
 release: $(TOOLS)/helm $(TOOLS)/nfpm ## build archives, .deb, .rpm, the Helm chart and checksums in bin/release (VERSION=1.2.3 TARGETS=os/arch)
 	rm -rf $(BIN)/release
 	$(RELEASE_TOOLS) packaging/release.sh $(BIN)/release $(TARGETS)
+
+.PHONY: check-packaging
+check-packaging: $(TOOLS)/helm ## package the Helm chart as `make release` does, and test the alerts and the dashboard
+	$(FIRN_HELM) package packaging/chart/firn --destination $(BIN)/chart
+	$(GO) -C $(PROMQL) test -count=1 ./...
 
 .PHONY: test-chart
 test-chart: build versitygw $(TOOLS)/helm ## validate the Helm chart, and run its pods as processes

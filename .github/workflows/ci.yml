@@ -40,7 +40,7 @@ jobs:
         with:
           key: tools-${{ hashFiles('.python-version', 'integration/tools.mk', 'integration/**/go.sum', 'integration/**/requirements.txt', 'integration/**/pom.xml', 'integration/**/package-lock.json', 'integration/**/*.java') }}
           path: ~/.cache/firn-ci-tools
-      # Root installs the missing programs, and creates the network namespaces of `make faults`.
+      # Root installs the missing programs, and creates network namespaces for some tests.
       - run: sudo env "PATH=$PATH" "HOME=$HOME" .ci/run
       - if: always() # so that the caches can be saved
         run: sudo chown -R "$USER" ~/.cache ~/go

@@ -20,6 +20,8 @@ import (
 
 // A topic that is compacted and tiered is compacted in the bucket, too: every reader finds the last value of each key,
 // wherever it begins, and what is superseded leaves the bucket.
+//
+//suite:race
 func TestCompactionRewritesRemoteSegments(t *testing.T) {
 	testbed.InScenario(t, 1, nil, func(s *testbed.Scenario) {
 		s.CreateTopic("t", 1, testbed.Compacted(map[string]string{

@@ -43,6 +43,17 @@ func TestEachClientReadsWhatEachClientWrote(t *testing.T) {
 	}
 }
 
+// The gate has one client that is not franz-go. TestEachClientReadsWhatEachClientWrote has them all.
+//
+//suite:gate
+func TestKcatReadsWhatItWrote(t *testing.T) {
+	node, all := process.Serve(t, process.Options{}), clients()
+	i := slices.IndexFunc(all, func(c client) bool { return c.name == "kcat" })
+	byWriter := make([][]written, len(all))
+	byWriter[i] = all[i].write(t, node)
+	all[i].expectReads(t, node, byWriter, &observed{cells: map[cell]bool{}})
+}
+
 // runEach runs a subtest of each client, a few at a time.
 func runEach(t *testing.T, all []client, test func(t *testing.T, i int)) {
 	t.Helper()

@@ -42,6 +42,8 @@ func (l *groupLedger) had(m *groupMember) []string {
 }
 
 // Members of one group share a topic, another group gets all of it; who comes too late idles, and takes over.
+//
+//suite:race
 func TestClassicGroupSharesTopic(t *testing.T) {
 	for name, balancer := range map[string]kgo.GroupBalancer{
 		"eager": kgo.RangeBalancer(), "cooperative": kgo.CooperativeStickyBalancer(),

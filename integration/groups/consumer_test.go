@@ -192,6 +192,8 @@ func describeConsumers(s *testbed.Scenario, group string) kmsg.ConsumerGroupDesc
 }
 
 // Members of one group share a topic, another group gets all of it; who comes too late idles, and takes over.
+//
+//suite:race
 func TestConsumerGroupSharesTopic(t *testing.T) {
 	testbed.InScenario(t, 1, nil, func(s *testbed.Scenario) {
 		shareTopic(s, (*groupLedger).join)

@@ -360,6 +360,8 @@ func TestTransactionListBoundsItsPattern(t *testing.T) {
 
 // Leaders and coordinators die while a transaction is open. Each ends as its producer wants it, and nobody who reads
 // committed records waits for one that is over.
+//
+//suite:race
 func TestTransactionEndsAlthoughLeadersCrash(t *testing.T) {
 	testbed.InReplicated(t, 1, func(c *testbed.Cluster) {
 		c.CreateReplicated("t", 1)

@@ -36,6 +36,7 @@ func sendAged(c *testbed.Cluster, topic string, partition int32, count int) {
 	}
 }
 
+//suite:race
 func TestConsoleShowsAllTopicsAndTrafficOnEveryNode(t *testing.T) {
 	testbed.InReplicated(t, 1, func(c *testbed.Cluster) {
 		t := c.T

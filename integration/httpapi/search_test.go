@@ -94,6 +94,8 @@ func browse(c *testbed.Cluster, user, path string) *http.Response {
 }
 
 // A search starts at its offset or timestamp in every partition.
+//
+//suite:race
 func TestSearchCoversAllPartitionsAndTiersFromAnyNode(t *testing.T) {
 	testbed.InCluster(t, 1, 3, nil, func(c *testbed.Cluster) {
 		c.Begin(1, 2, 3)

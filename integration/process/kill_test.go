@@ -112,6 +112,8 @@ func (l *loader) finish() {
 // must cut a request off, or it would test a quiet node.
 //
 // Repeated kills lose no acknowledged record.
+//
+//suite:gate
 func TestNothingAcknowledgedIsLostByKilling(t *testing.T) {
 	const kills, mostQuiet = 50, 5
 	set := []string{"log.retention.check.interval.ms=200", "remote.log.manager.task.interval.ms=200"}

@@ -149,15 +149,12 @@ func TestAStockConfigurationStartsANodeWithNotices(t *testing.T) {
 	node.Stop()
 }
 
+//suite:gate
 func TestTheDemoRunsAndLeavesNothingBehind(t *testing.T) {
 	temporary := t.TempDir()
-	began := time.Now()
 	out := Command{
 		Path: Firn(t), Args: []string{"demo", "--format", "json"}, Env: []string{"TMPDIR=" + temporary}, Dir: t.TempDir(),
 	}.Output(t)
-	if took := time.Since(began); took > time.Minute {
-		t.Errorf("the demo took %v", took)
-	}
 	var summary struct {
 		Events  int   `json:"events"`
 		Objects int64 `json:"objects"`

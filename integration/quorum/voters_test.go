@@ -147,6 +147,8 @@ func TestVoterWithWipedDiskDoesNotVote(t *testing.T) {
 
 // The data of a node that has always been alone gets company while it serves. One of the others dies before
 // the last has caught up, and the node goes on alone.
+//
+//suite:race
 func TestVoterSetGrowsFromSingleNode(t *testing.T) {
 	testbed.InCluster(t, 5, 3, nil, func(c *testbed.Cluster) {
 		c.Voters = []int{1}

@@ -49,6 +49,8 @@ func expectRegistryFinding(c *testbed.Cluster, node int, check string) {
 }
 
 // Schema registry and leader change: registrations in progress are retried, and each becomes one version.
+//
+//suite:race
 func TestConcurrentRegistrationsSurviveAFailOver(t *testing.T) {
 	withRegistry(t, func(c *testbed.Cluster) {
 		c.RegistersAs(1, "first", 1)

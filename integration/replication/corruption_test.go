@@ -421,6 +421,8 @@ func loseFolder(c *testbed.Cluster, broker int, topic string, partition int32) {
 }
 
 // Nobody restarts a broker whose replica is damaged or wiped: it is copied anew, and then has everything alone.
+//
+//suite:race
 func TestCorruptReplicaIsReplacedWhileBrokerRuns(t *testing.T) {
 	for name, test := range map[string]struct {
 		broker int

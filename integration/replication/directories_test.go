@@ -83,6 +83,8 @@ const promptly = "file.delete.delay.ms=0"
 
 // Leader and followers move at once under load, within the rate, and stay in sync and in their leader epoch. A follower
 // loses power in the middle of it. Afterwards the old directories may be lost.
+//
+//suite:race
 func TestLogDirectoryMovesUnderLoad(t *testing.T) {
 	testbed.InCluster(t, 1, 3, []string{testbed.TwoDirectories, moveRate + "10000"}, func(c *testbed.Cluster) {
 		c.Begin(1, 2, 3)

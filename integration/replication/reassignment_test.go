@@ -75,6 +75,8 @@ func expectSameReplicas(c *testbed.Cluster, same func(a, b []byte) bool, topics 
 
 // A partition gets other followers, another leader, fewer and more replicas and another order, while a producer and a
 // consumer go on.
+//
+//suite:race
 func TestReassignmentUnderLoad(t *testing.T) {
 	inFive(t, nil, func(c *testbed.Cluster) {
 		c.CreateOn([]int{1, 2, 3}, "t", map[string]string{"min.insync.replicas": "2", "remote.storage.enable": "false"})

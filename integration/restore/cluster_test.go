@@ -60,6 +60,7 @@ func backedUpEnd(s *testbed.Scenario, topic string) int64 {
 // withoutBackup are the settings of tests whose subject is the loss of records that were not uploaded as segments.
 var withoutBackup = append([]string{testbed.NoBackup}, testbed.SmallInternalTopics...)
 
+//suite:race
 func TestRestoreNeedsOnlyTheBucket(t *testing.T) {
 	t.Run("with the backup", func(t *testing.T) { restoreFromBucket(t, testbed.SmallInternalTopics) })
 	t.Run("without it", func(t *testing.T) { restoreFromBucket(t, withoutBackup) }) // the active segment is lost

@@ -67,6 +67,7 @@ func TestQuotaDelaysProducerOnce(t *testing.T) {
 	})
 }
 
+//suite:race
 func TestQuotaIsSharedByConnectionsOfEntity(t *testing.T) {
 	testbed.InScenario(t, 2, []string{"quota.window.num=2"}, func(s *testbed.Scenario) {
 		s.CreateTopic("events", 4, nil)

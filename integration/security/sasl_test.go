@@ -35,7 +35,7 @@ import (
 	"github.com/firnlog/firn/broker/auth/login"
 	"github.com/firnlog/firn/integration/machine"
 	"github.com/firnlog/firn/integration/testbed"
-	"github.com/firnlog/firn/internal/access"
+	"github.com/firnlog/firn/internal/security/access"
 	"github.com/firnlog/firn/internal/vfs"
 )
 
@@ -174,6 +174,8 @@ func TestSASLInitialUsersAreCreatedOnlyIfNoneExist(t *testing.T) {
 }
 
 // Each node has a user of its own, and every listener wants SCRAM.
+//
+//suite:race
 func TestSASLUserIsDeletedUnderLoad(t *testing.T) {
 	testbed.InCluster(t, 1, 3, []string{
 		"listener.security.protocol.map=CONTROLLER:SASL_PLAINTEXT,PLAINTEXT:SASL_PLAINTEXT", "sasl.enabled.mechanisms=SCRAM-SHA-512",

@@ -17,7 +17,7 @@ import (
 	"github.com/firnlog/firn"
 	"github.com/firnlog/firn/integration/machine"
 	"github.com/firnlog/firn/integration/testbed"
-	"github.com/firnlog/firn/internal/keystore/certtest"
+	"github.com/firnlog/firn/internal/security/keystore/certtest"
 )
 
 func brokersAre(g *testbed.Guarded, count int) {
@@ -96,6 +96,8 @@ func TestTLSBrokerNeedsClusterAction(t *testing.T) {
 }
 
 // The cluster goes from one CA to another. A client and broker 4 keep the old one.
+//
+//suite:race
 func TestTLSRenewsCertificatesAndRemovesCAUnderLoad(t *testing.T) {
 	testbed.InGuarded(t, "SSL", "", func(g *testbed.Guarded) {
 		t, second := g.T, certtest.NewCA("second")

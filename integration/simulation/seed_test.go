@@ -28,7 +28,7 @@ var (
 )
 
 // TestSeed runs one seed. `make simulate` runs many, each in a process of its own. Without -seed, as under
-// `make integration`, it runs a small plan: a failure of a full one could not be replayed there.
+// `make scenarios`, it runs a small plan: a failure of a full one could not be replayed there.
 func TestSeed(t *testing.T) {
 	p := plan{seed: *seedFlag, with: names(*withFlag), without: names(*withoutFlag), overlay: *overlayFlag}
 	p.minimal = *minimalFlag

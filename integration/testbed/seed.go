@@ -5,9 +5,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"os"
-	"regexp"
 	"strconv"
-	"strings"
 	"testing"
 	"testing/cryptotest"
 )
@@ -25,25 +23,14 @@ func seedTest(t *testing.T, seed uint64) uint64 {
 	if rand.Reader != systemRandom {
 		return seed // starting again would give a second cluster the ids of the first
 	}
-	recordCPU(t)
 	// Most tests have the same seed, and should not all have the same ids.
 	cryptotest.SetGlobalRandom(t, seed^uint64(crc32.ChecksumIEEE([]byte(t.Name())))<<32)
 	t.Cleanup(func() {
 		if t.Failed() {
-			fmt.Fprintf(t.Output(), "to repeat it, or with another seed to vary it, run in its directory: "+
-				"FIRN_SEED=%d go test -tags integration -run '%s'\n", seed, anchored(t.Name()))
+			fmt.Fprintf(t.Output(), "its seed is %d, or that of FIRN_SEED; only `make scenarios` replays it exactly\n", seed)
 		}
 	})
 	return seed
-}
-
-// anchored returns a pattern that matches only one test.
-func anchored(name string) string {
-	parts := strings.Split(name, "/")
-	for i, part := range parts {
-		parts[i] = "^" + regexp.QuoteMeta(part) + "$"
-	}
-	return strings.Join(parts, "/")
 }
 
 // Seeds returns the seeds of a test with random faults: that of FIRN_SEED, as many as FIRN_SEEDS says, or count.

@@ -23,8 +23,8 @@ import (
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/integration/machine"
 	"github.com/firnlog/firn/integration/testbed"
-	"github.com/firnlog/firn/internal/records"
-	"github.com/firnlog/firn/internal/skip"
+	"github.com/firnlog/firn/internal/query/records"
+	"github.com/firnlog/firn/internal/query/skip"
 	"github.com/firnlog/firn/tiering/objectstore"
 	"github.com/firnlog/firn/tiering/objectstore/objectstoretest"
 	"github.com/firnlog/firn/tiering/segment"
@@ -237,6 +237,7 @@ func TestPackSecondRunFinishesPartitionsOfFailedLeader(t *testing.T) {
 	})
 }
 
+//suite:race
 func TestMergeJoinsSmallObjectsThatSurviveRestore(t *testing.T) {
 	settings := slices.Concat(testbed.SmallInternalTopics, []string{
 		"firn.tier.roll.ms=1000", "firn.tier.merge.bytes=0", "firn.tier.gc.grace.ms=1000",

@@ -28,6 +28,8 @@ func listed(settings map[string]string) (list []string) {
 
 // The leader of a tiered topic dies again and again. Its successors go on with the bucket where it has stopped, and no
 // node keeps what the bucket has.
+//
+//suite:race
 func TestTieredReplicaLeadersCrashWithoutLoss(t *testing.T) {
 	testbed.InReplicated(t, 1, func(c *testbed.Cluster) {
 		c.CreateReplicated("t", 1, listed(testbed.Tiered(nil))...)

@@ -27,6 +27,8 @@ import (
 
 // firn.export.table and leader change, unreachable bucket, new partitions: the table waits for the bucket, and the next
 // leader adds each record once.
+//
+//suite:race
 func TestTablesFollowTheLeaderOfPartitionZero(t *testing.T) {
 	testbed.WithHistory(t, nil, func(c *testbed.Cluster, _ []*kgo.Record) {
 		c.Configure(4, "t", testbed.ExportedTo("web.t")...)

@@ -20,6 +20,7 @@ import (
 	"github.com/firnlog/firn/tiering/objectstore/objectstoretest"
 )
 
+//suite:race
 func TestUploadMovesRecordsToBucketAndServesThem(t *testing.T) {
 	testbed.InScenario(t, 40, nil, func(s *testbed.Scenario) {
 		s.CreateTopic("events", 1, testbed.Tiered(nil))

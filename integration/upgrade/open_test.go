@@ -62,6 +62,8 @@ var smallNode = []string{
 // Data of older releases and transactions, compaction, tiered storage, restore: it reaches feature.Lowest without a
 // command, and has the same records. The tiered topics are restored from the bucket as the release has left it, and
 // after the upgrade.
+//
+//suite:gate
 func TestWhatReleasesHaveStoredOpens(t *testing.T) {
 	archives, err := filepath.Glob(archiveOf("*", "*"))
 	if err != nil || len(archives) < 2 {

@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/firnlog/firn/integration/simulation/overlay"
+	"github.com/firnlog/firn/integration/overlay"
 )
 
 // buildFlags returns the flags with which the simulation and the scenarios are built. The options that it returns lack

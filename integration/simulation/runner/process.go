@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -14,8 +13,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/firnlog/firn/integration/overlay"
 	"github.com/firnlog/firn/integration/simulation"
-	"github.com/firnlog/firn/integration/simulation/overlay"
 )
 
 // The checks of failures that the process could not report itself.
@@ -41,14 +40,6 @@ type outcome struct {
 	profile []byte // of coverage
 }
 
-// schedule draws how the goroutines of a seed interleave. Some seeds keep the order that Go's scheduler prefers.
-func schedule(seed uint64) overlay.Schedule {
-	random := rand.New(rand.NewPCG(seed, seed))
-	return overlay.Schedule{
-		Seed: seed, Shuffle: []int{0, 16, 128, 1024}[random.IntN(4)], Yield: []int{0, 0, 4, 32}[random.IntN(4)],
-	}
-}
-
 // execute runs a job in a process. An error means that the seed could not be run, and not that it has failed.
 func (o options) execute(j job) (outcome, error) {
 	scratch, err := os.MkdirTemp(o.directory, "run")
@@ -72,7 +63,7 @@ func (o options) execute(j job) (outcome, error) {
 	command := exec.CommandContext(ctx, o.binary, append(arguments, o.arguments...)...)
 	command.Env = []string{"GOMAXPROCS=1", "GOGC=400", "FIRN_STALL=1"}
 	if o.overlay {
-		command.Env = append(command.Env, schedule(j.seed).Environment()...)
+		command.Env = append(command.Env, overlay.ScheduleOf(j.seed).Environment()...)
 	}
 	command.Env = append(append(command.Env, os.Environ()...), "TZ=UTC", "FIRN_BREAK="+j.breakage) // the last value counts
 	output, exit := command.CombinedOutput()

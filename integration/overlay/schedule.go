@@ -1,6 +1,9 @@
 package overlay
 
-import "fmt"
+import (
+	"fmt"
+	"math/rand/v2"
+)
 
 // Patch is a set of patches. Each can be switched off without a new build, to find out what a difference depends on.
 type Patch uint
@@ -22,6 +25,14 @@ type Schedule struct {
 	Shuffle int // of 1024 turns, how many go to a random runnable goroutine instead of the one that Go would pick
 	Yield   int // of 1024 lock operations, how many let the other runnable goroutines go first
 	Off     Patch
+}
+
+// ScheduleOf draws how the goroutines of a seed interleave. Some seeds keep the order that Go's scheduler prefers.
+func ScheduleOf(seed uint64) Schedule {
+	random := rand.New(rand.NewPCG(seed, seed))
+	return Schedule{
+		Seed: seed, Shuffle: []int{0, 16, 128, 1024}[random.IntN(4)], Yield: []int{0, 0, 4, 32}[random.IntN(4)],
+	}
 }
 
 // Environment returns the variables that switch the overlay on. Without them the program is scheduled as usual.

@@ -4,6 +4,6 @@
 // waits for a mutex also counts as durably blocked, so fake time advances while the holder sleeps. A program can also
 // replace the connections of net.Dialer.
 //
-// Only the runner of the simulation uses it, also for the build of the scenarios.
+// The simulation and the scenarios share one build with it.
 // It never changes GOROOT, and the product is never built with it. docs/internals/simulation.md describes its limits.
 package overlay
