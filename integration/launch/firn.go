@@ -14,7 +14,6 @@ type Firn struct {
 	Binary   string
 	Dir      string // for its data and its log; it exists
 	CPU      int    // the only processor that it may use, or AnyCPU
-	Idle     bool   // it has the lowest priority
 	Member   Member
 	Settings []string
 	Env      []string
@@ -40,7 +39,7 @@ func (f Firn) Spawn() (*Broker, error) {
 		args = append(args, "--set", setting)
 	}
 	args = slices.Concat(f.Member.prefix, args)
-	return command{name: "firn", dir: f.Dir, cpu: f.CPU, idle: f.Idle, args: args, env: f.Env}.start()
+	return command{name: "firn", dir: f.Dir, cpu: f.CPU, args: args, env: f.Env}.start()
 }
 
 // AwaitReady waits until a node of firn is ready, and sets the addresses of a broker.

@@ -44,16 +44,10 @@ const AnyCPU = -1
 // Place is where a program runs.
 type Place struct {
 	CPU int // the only processor that it may use, or AnyCPU
-	// Idle is SCHED_IDLE: whoever else wakes up gets the processor. With the kernel's autogroups that holds only within
-	// a session, so no program is given one of its own.
-	Idle bool
 }
 
 // Command is a command line that runs another in this place.
 func (p Place) Command(args ...string) []string {
-	if p.Idle {
-		args = append([]string{"chrt", "--idle", "0"}, args...)
-	}
 	if p.CPU != AnyCPU {
 		args = append([]string{"taskset", "--cpu-list", strconv.Itoa(p.CPU)}, args...)
 	}
@@ -65,7 +59,6 @@ type command struct {
 	name string
 	dir  string // for its data and its log
 	cpu  int    // the only processor that it may use, or AnyCPU
-	idle bool   // it has the lowest priority
 	args []string
 	env  []string
 }
@@ -77,7 +70,7 @@ func (c command) start() (*Broker, error) {
 		return nil, err
 	}
 	defer output.Close()
-	args := Place{CPU: c.cpu, Idle: c.idle}.Command(c.args...)
+	args := Place{CPU: c.cpu}.Command(c.args...)
 	cmd := exec.Command(args[0], args[1:]...)
 	cmd.Stdout, cmd.Stderr, cmd.Env = output, output, append(os.Environ(), c.env...)
 	// A signal at the terminal is for whoever started the broker, who then stops it.

@@ -360,11 +360,6 @@ var imports = []importRow{
 		never: pebbleAndRaft + " " + buckets,
 	},
 	{
-		packages: "integration/bench", // which writes metadata that no request makes
-		may: ". node node/base node/lifecycle admin/... table/... broker/... metastore/... tiering/... integration/... " +
-			"cmd/firn/httpapi",
-	},
-	{
 		packages: "integration/testbed",
 		may: ". node node/restore admin/... table/... cluster/registration broker/... metastore/... tiering/... " +
 			"integration/machine cmd/firn/export/worker",
