@@ -74,6 +74,8 @@ func TestDurabilityUncleanShutdownStartsOneLeaderEpoch(t *testing.T) {
 // A pitfall for brokers: the last stable offset decreases; the list of aborted transactions is wrongly present or
 // absent. Correct behaviour: Readable records stay readable across crashes. The list is null for read_uncommitted and
 // present for read_committed.
+//
+//suite:compat
 func TestDurabilityOfAcknowledgedAndReadRecordsInPowerLoss(t *testing.T) {
 	const rounds = 8
 	for seed := range uint64(8) {

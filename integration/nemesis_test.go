@@ -21,6 +21,8 @@ import (
 
 // TestDurabilityUnderRandomFaults does to a broker, in an order that a seed decides, all that may happen to one, while producers and
 // consumers go on. FIRN_SEED=n replays one seed; FIRN_SEEDS=n tries so many instead of a few.
+//
+//suite:compat
 func TestDurabilityUnderRandomFaults(t *testing.T) {
 	first, count := testbed.Seeds(t, 6)
 	for seed := first; seed < first+count; seed++ {

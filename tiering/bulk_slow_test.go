@@ -19,6 +19,8 @@ import (
 // A bulk read delivers what a consumer gets from the broker, under either isolation level, whatever has become of the
 // log in the bucket since: sealed, written anew, cut. It takes no difference whether the broker or the bucket says
 // what there is.
+//
+//suite:compat
 func TestBulkReadsDeliverWhatConsumersGet(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		checkInBubble(t, func(t *testing.T) {

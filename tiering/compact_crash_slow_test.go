@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 )
 
+//suite:compat
 func TestACrashAtAnyStepOfARewriteLosesNothing(t *testing.T) {
 	count := &counter{}
 	synctest.Test(t, func(t *testing.T) {

@@ -20,6 +20,8 @@ import (
 
 // Whatever run of segments is written anew, in the head, in leaves, in nodes or across their borders: the log reads the
 // same, the manifest fits the bucket, and what was replaced is collected.
+//
+//suite:compat
 func TestAnyRunOfSegmentsCanBeWrittenAnew(t *testing.T) {
 	for seed := range uint64(12) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -70,6 +72,8 @@ func TestAnyRunOfSegmentsCanBeWrittenAnew(t *testing.T) {
 }
 
 // An error in the place of any answer, or of any deed, leaves the old segments or the new one.
+//
+//suite:compat
 func TestAnErrorAtAnyStepOfARewriteIsGotOver(t *testing.T) {
 	const first, end = 5, 30
 	for number := 1; ; number++ {

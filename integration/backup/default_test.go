@@ -217,6 +217,7 @@ func TestOneNodeWith0DisablesTheDefaultEverywhere(t *testing.T) {
 	})
 }
 
+//suite:compat
 func TestDefaultsLoseAtMostTenSecondsAndNoPartOfATransaction(t *testing.T) {
 	for _, nodes := range []int{1, 3} {
 		for _, load := range []time.Duration{14900 * time.Millisecond, 17 * time.Second} { // different phases of a round

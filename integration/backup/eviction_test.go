@@ -48,6 +48,7 @@ func TestEvictionKeepsFollowersWithLessRoomThanTheirLeaderInSync(t *testing.T) {
 	})
 }
 
+//suite:compat
 func TestEvictionKeepsUpWhileAnotherPartitionIsOffline(t *testing.T) {
 	for _, intervalMs := range []string{"0", "5000"} {
 		t.Run("interval "+intervalMs, func(t *testing.T) { besideAnOfflinePartition(t, intervalMs) })
@@ -65,6 +66,7 @@ func besideAnOfflinePartition(t *testing.T, intervalMs string) {
 	})
 }
 
+//suite:compat
 func TestEvictionKeepsUpAfterARestore(t *testing.T) {
 	onOneAndThree(t, nil, func(c *testbed.Cluster) {
 		create(c, "t", 1, "retention.ms=-1")

@@ -48,6 +48,7 @@ func predecessors(c *testbed.Cluster) []kafka.UUID {
 	return testbed.Try(checkpoint.Read(c.Ctx(), c.Bucket, c.ClusterID())).OrFail(c.T).Inheritance.Predecessors
 }
 
+//suite:compat
 func TestRestoredClusterCollectsTopicsWhoseDeletionIsFinal(t *testing.T) {
 	inCluster(t, 1, inheriting("5000"), func(c *testbed.Cluster) {
 		count := uploaded(c, "final", "undoable", "held")

@@ -220,6 +220,8 @@ func (b archivedKeys) Get(ctx context.Context, key string, at int64, dst []byte)
 }
 
 // The operator has given up the remote segments of that topic, so their absence must not take all others back.
+//
+//suite:compat
 func TestRestoreKeepsItsPointWhileTieredStorageIsBeingDisabled(t *testing.T) {
 	settings := []string{
 		"firn.backup.interval.ms=30000", "firn.tier.checkpoint.interval.ms=1000", "remote.log.manager.task.interval.ms=1000",

@@ -149,6 +149,7 @@ func afterErasure(t *testing.T, store *objectstore.Memory, bucket objectstore.Bu
 	})
 }
 
+//suite:compat
 func TestLateUploadOfAnErasedRecordIsDeletedOnceTheBrokerReachesTheController(t *testing.T) {
 	store := objectstore.NewMemory()
 	afterErasure(t, store, store, func(e *erasing, finish func()) {
@@ -162,6 +163,7 @@ func TestLateUploadOfAnErasedRecordIsDeletedOnceTheBrokerReachesTheController(t 
 	})
 }
 
+//suite:compat
 func TestLateUploadOfAnErasedRecordLeavesNoVersion(t *testing.T) {
 	store := objectstore.NewVersionedMemory()
 	afterErasure(t, store, store, func(e *erasing, finish func()) {
@@ -193,6 +195,7 @@ func (b *lockedVersions) DeleteVersion(ctx context.Context, v objectstore.Versio
 	return b.Versions.DeleteVersion(ctx, v)
 }
 
+//suite:compat
 func TestLateUploadWithALockedVersionIsDeletedOnce(t *testing.T) {
 	store := objectstore.NewVersionedMemory()
 	bucket := &lockedVersions{Bucket: store, Versions: objectstore.VersionsOf(store)}
@@ -207,6 +210,7 @@ func TestLateUploadWithALockedVersionIsDeletedOnce(t *testing.T) {
 	})
 }
 
+//suite:compat
 func TestLateUploadIsDeletedByASecondErasure(t *testing.T) {
 	for _, store := range []*objectstore.Memory{objectstore.NewMemory(), objectstore.NewVersionedMemory()} {
 		afterErasure(t, store, store, func(e *erasing, finish func()) {

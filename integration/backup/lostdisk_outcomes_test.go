@@ -101,6 +101,8 @@ func TestElectionNamesATransactionOfUnknownOutcome(t *testing.T) {
 
 // The commit marker cannot reach broker 4 before the restore point. By the time of the election, the coordinator knows
 // only a later transaction, and incomplete restore points have replaced that one for longer than the grace period.
+//
+//suite:compat
 func TestElectionKeepsACommitFromBeforeTheRestorePoint(t *testing.T) {
 	for name, versions := range map[string]*kversion.Versions{"KIP-890": kversion.Stable(), "older": kversion.V3_5_0()} {
 		for _, wait := range []time.Duration{2 * time.Second, 5 * time.Minute} {
@@ -259,6 +261,7 @@ func TestAutomaticElectionOnADedicatedControllerEndsOpenTransactions(t *testing.
 	})
 }
 
+//suite:compat
 func TestHealthNamesTheCommandThatFinishesTheElectionOfADedicatedController(t *testing.T) {
 	besideDedicatedController(t, []string{atLevel12}, func(c *testbed.Cluster, lost int64) {
 		testbed.ExpectWords(c.T, fmt.Sprint(c.Findings(2)), "`firn cluster elect-leaders t --unclean`")

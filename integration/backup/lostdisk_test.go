@@ -75,6 +75,7 @@ func healthText(c *testbed.Cluster) string {
 	return fmt.Sprint(c.Inspect(c.Running()[0]).Health(c.Ctx()).Findings)
 }
 
+//suite:compat
 func TestOnlyReplicaGetsItsBackupAfterALostDisk(t *testing.T) {
 	besideOnlyReplica(t, []string{"firn.tier.gc.grace.ms=30000"}, func(c *testbed.Cluster) {
 		lost := writeAndLose(c, "a b c", 4)

@@ -56,6 +56,7 @@ func expectRisk(c *testbed.Cluster, when string, least, most time.Duration) *vie
 	return risk
 }
 
+//suite:compat
 func TestRiskIsTheTimeSinceTheLastPoint(t *testing.T) {
 	onOneAndThree(t, nil, func(c *testbed.Cluster) {
 		create(c, "t", 2)
@@ -124,6 +125,7 @@ func TestRiskIsTheUploadLagWithoutTheBackup(t *testing.T) {
 	}
 }
 
+//suite:compat
 func TestRiskDoesNotJumpWithANewLeader(t *testing.T) {
 	inCluster(t, 3, nil, func(c *testbed.Cluster) {
 		others := c.Others(c.Controller())

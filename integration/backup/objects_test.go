@@ -29,6 +29,7 @@ func writeToAll(c *testbed.Cluster, partitions int32, intervals int) {
 	}
 }
 
+//suite:compat
 func TestObjectsDoNotDependOnThePartitionsAndStopWhenIdle(t *testing.T) {
 	for _, partitions := range []int32{6, 300} {
 		t.Run(fmt.Sprint(partitions), func(t *testing.T) {
@@ -131,6 +132,8 @@ func TestObjectsAreDeletedWhenTheBackupIsDisabled(t *testing.T) {
 }
 
 // The restart makes the sweeper's grace period end after that of the topic.
+//
+//suite:compat
 func TestObjectsOfAPredecessorAreDeletedAfterItsLastTopic(t *testing.T) {
 	inCluster(t, 1, []string{"firn.tier.gc.grace.ms=900000"}, func(c *testbed.Cluster) {
 		create(c, "t", 1, "firn.undo.ms=0")

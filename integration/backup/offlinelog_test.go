@@ -74,6 +74,7 @@ func onOnlyReplica(t *testing.T, body func(c *testbed.Cluster, broker int)) {
 	})
 }
 
+//suite:compat
 func TestOnlyReplicaWithAnOfflineLogGetsItsBackup(t *testing.T) {
 	for name, harm := range map[string]func(vfs.FS, string) error{
 		"deleted folder": deleteFolder, "deleted segment": deleteSegment, "corrupt segment": corruptSegment,

@@ -47,6 +47,7 @@ func afterRemoval(t *testing.T, undo bool, body func(c *testbed.Cluster)) {
 	})
 }
 
+//suite:compat
 func TestSegmentsOfAnEmptiedPartitionAreDeletedAfterARestore(t *testing.T) {
 	afterRemoval(t, false, func(c *testbed.Cluster) {
 		restore(c, firn.RestoreOptions{})

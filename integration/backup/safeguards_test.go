@@ -15,6 +15,8 @@ import (
 )
 
 // Each change comes alone, so that no other one causes its checkpoint, and the periodic one is far away.
+//
+//suite:compat
 func TestRestoreHasSafeguardsFromTwelveSecondsBefore(t *testing.T) {
 	acl := func(user string) *kadm.ACLBuilder {
 		return kadm.NewACLs().Topics("t").ResourcePatternType(kadm.ACLPatternLiteral).Operations(kadm.OpRead).

@@ -49,6 +49,7 @@ func TestPointsContinueBesideABrokerWhoseStoreHangs(t *testing.T) {
 	})
 }
 
+//suite:compat
 func TestHealthKeepsWarningOfALateBackupUnderANewController(t *testing.T) {
 	t.Run("the controller leads", func(t *testing.T) { replaceLateController(t, 0) })
 	t.Run("another broker leads", func(t *testing.T) { replaceLateController(t, 2) })
@@ -113,6 +114,7 @@ func stopAndRestoreTwice(t *testing.T, uptime time.Duration) {
 	})
 }
 
+//suite:compat
 func TestPointsAreCompleteAgainAfterALateUncleanElection(t *testing.T) {
 	afterALongOutage(t, "lost with the disk new", func(c *testbed.Cluster) {
 		c.Wipe(4)
@@ -122,6 +124,8 @@ func TestPointsAreCompleteAgainAfterALateUncleanElection(t *testing.T) {
 }
 
 // The log directory keeps its id, so there is no election.
+//
+//suite:compat
 func TestPointsAreCompleteAgainAfterALeaderReturnsWithAShorterLog(t *testing.T) {
 	afterALongOutage(t, "lost with the disk new", func(c *testbed.Cluster) {
 		c.ReplaceDisk(4)
@@ -130,6 +134,8 @@ func TestPointsAreCompleteAgainAfterALeaderReturnsWithAShorterLog(t *testing.T) 
 }
 
 // No upload would ever replace the old backup objects.
+//
+//suite:compat
 func TestPointsAreCompleteAgainAfterAStalledBackupIsSetAside(t *testing.T) {
 	afterALongOutage(t, "new", func(c *testbed.Cluster) {
 		c.ReplaceDisk(4)

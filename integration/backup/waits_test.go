@@ -63,6 +63,8 @@ func TestRemovalWaitsForAPoint(t *testing.T) {
 // Writes of 100 KB/s over a link of 120 KB/s leave no room for a second copy.
 //
 // Backup and slow link: segments go first.
+//
+//suite:compat
 func TestUploadsDrainOverALinkThatIsHardlyFasterThanTheWrites(t *testing.T) {
 	inCluster(t, 1, nil, func(c *testbed.Cluster) {
 		create(c, "t", 2, "segment.bytes=1048576", "firn.remote.pack=false")

@@ -21,6 +21,7 @@ import (
 // A topic that is compacted and tiered is compacted in the bucket, too: every reader finds the last value of each key,
 // wherever it begins, and what is superseded leaves the bucket.
 //
+//suite:compat
 //suite:race
 func TestCompactionRewritesRemoteSegments(t *testing.T) {
 	testbed.InScenario(t, 1, nil, func(s *testbed.Scenario) {
@@ -78,6 +79,8 @@ func TestCompactionRewritesRemoteSegments(t *testing.T) {
 //
 // Transactions and tiered storage, compaction: remote reads list the aborted transactions, and compaction in the bucket
 // keeps each key's committed value.
+//
+//suite:compat
 func TestCompactionInBucketPreservesTransactions(t *testing.T) {
 	testbed.InScenario(t, 1, nil, func(s *testbed.Scenario) {
 		s.CreateTopic("t", 1, testbed.Compacted(map[string]string{"remote.storage.enable": "true", "local.retention.ms": "60000"}))
@@ -191,6 +194,8 @@ func TestCompactionCoversEveryCopyOfTieredTopic(t *testing.T) {
 
 // A log that nobody writes to has its tombstones for delete.retention.ms after the last pass, and then they go by
 // themselves, from each copy; who asks for a pass gets those whose time has come.
+//
+//suite:compat
 func TestCompactionRemovesTombstonesOfIdleLog(t *testing.T) {
 	for name, more := range map[string]map[string]string{
 		"local":  {},

@@ -125,6 +125,8 @@ func TestCompactionOfNextEpochStillTruncatesFormerLeader(t *testing.T) {
 
 // A replica that copies a compacted log, or starts where the bucket ends, knows where an epoch started whose first
 // records are gone, also after it is killed.
+//
+//suite:compat
 func TestCompactionKeepsEpochStartOffsetsOnNewReplica(t *testing.T) {
 	for _, remote := range []string{"false", "true"} {
 		t.Run("remote storage "+remote, func(t *testing.T) {
@@ -198,6 +200,8 @@ func TestCompactionDisabledStillTruncatesFormerLeader(t *testing.T) {
 
 // The cleaner has been over what is remote of a topic. Then its leader loses its disks, and the next one, which begins
 // with an empty log, writes nothing of that anew.
+//
+//suite:compat
 func TestCompactionContinuesOnNewLeader(t *testing.T) {
 	testbed.InCluster(t, 1, 3, nil, func(c *testbed.Cluster) {
 		c.Begin(1, 2, 3)

@@ -119,6 +119,8 @@ func TestRetentionKeepsSameBytesOnNewLeader(t *testing.T) {
 }
 
 // acks=1 and retention.bytes: uncommitted records do not count, so they displace no committed ones.
+//
+//suite:compat
 func TestRetentionBytesExcludeUncommittedRecords(t *testing.T) {
 	for _, remote := range []string{"false", "true"} {
 		t.Run("tiered "+remote, func(t *testing.T) {
@@ -249,6 +251,8 @@ func TestDeleteRecordsRemembersEarlierDeletion(t *testing.T) {
 
 // TestRetentionLeavesIdleEmptySegmentWritable lets an empty segment grow older than segment.ms, new and after all of
 // the log has expired, and appends then.
+//
+//suite:compat
 func TestRetentionLeavesIdleEmptySegmentWritable(t *testing.T) {
 	testbed.InScenario(t, 22, nil, func(s *testbed.Scenario) {
 		s.CreateTopic("t", 1, map[string]string{"segment.ms": "10000", "retention.ms": "60000"})

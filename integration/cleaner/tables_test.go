@@ -124,6 +124,7 @@ func TestAFollowerKeepsTheTombstonesThatATableLacks(t *testing.T) {
 	})
 }
 
+//suite:compat
 func TestCompactionWaitsForAnAppendTable(t *testing.T) {
 	inEachTier(t, nil, func(c exported) {
 		c.put("a= b=2 b=3")
@@ -152,6 +153,7 @@ func TestRequestedCompactionWaitsForTheNextExport(t *testing.T) {
 	})
 }
 
+//suite:compat
 func TestAnAppendTableCountsWhatCompactionCouldNotKeep(t *testing.T) {
 	for name, endWait := range map[string]func(exported){
 		"max.compaction.lag.ms": func(c exported) { c.Configure(4, "t", "max.compaction.lag.ms=10000") },

@@ -11,6 +11,8 @@ import (
 )
 
 // Node 1 needs many minutes for an object with the key. Its upload must end when it can no longer be committed.
+//
+//suite:compat
 func TestASlowUploadBringsNoErasedRecordBack(t *testing.T) {
 	for name, overtake := range map[string]func(e *erasing){
 		"cut off and unregistered": func(e *erasing) {

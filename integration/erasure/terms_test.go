@@ -197,6 +197,8 @@ func (e *erasing) awaitAll() (body string) {
 }
 
 // Of the 150 records, 30 are only in the table, 30 are hidden, and the last are not uploaded.
+//
+//suite:compat
 func TestErasureByValueReachesTheLogHiddenRecordsAndTheTable(t *testing.T) {
 	for name, d := range dialects() {
 		for _, table := range d.tables {

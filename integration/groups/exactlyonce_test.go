@@ -23,6 +23,8 @@ import (
 
 // TestExactlyOnceSurvivesPowerLoss: what is read, copied and committed in transactions is in the copy once, wherever the
 // power goes: in a commit of records, of offsets, between the two phases, while a journal is loaded.
+//
+//suite:compat
 func TestExactlyOnceSurvivesPowerLoss(t *testing.T) {
 	for seed := range uint64(4) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {

@@ -100,6 +100,7 @@ func TestShareGroupGetsNewRecordsAtOldOffsets(t *testing.T) {
 	})
 }
 
+//suite:compat
 func TestShareGroupIsMonitored(t *testing.T) {
 	testbed.BesideUndoController(t, func(c *testbed.Cluster) {
 		for i, topic := range []string{"other", "t"} { // at least one leader is not the coordinator

@@ -51,6 +51,7 @@ func TestHealthFollowsBrokerFailureAndReturn(t *testing.T) {
 	})
 }
 
+//suite:compat
 func TestHealthReportsStalledWork(t *testing.T) {
 	testbed.InReplicated(t, 1, func(c *testbed.Cluster) {
 		c.CreateOn([]int{2, 3}, "events", testbed.Tiered(nil))
@@ -90,6 +91,7 @@ func TestHealthReportsStalledWork(t *testing.T) {
 	})
 }
 
+//suite:compat
 func TestHealthReportsStalledReassignment(t *testing.T) {
 	testbed.InCluster(t, 1, 3, []string{"leader.replication.throttled.rate=1", "replica.fetch.max.bytes=2000"}, func(c *testbed.Cluster) {
 		c.Begin(1, 2, 3)

@@ -181,6 +181,7 @@ func (f *folder) check() {
 	}
 }
 
+//suite:compat
 func TestEachRowArrivesOnceWhileFilesChangeAndRunsAreKilled(t *testing.T) {
 	counts := map[string]int{}
 	for seed := range uint64(6) {

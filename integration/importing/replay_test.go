@@ -89,6 +89,7 @@ func TestReplayOutlastsAnOutage(t *testing.T) {
 	}
 }
 
+//suite:compat
 func TestReplayCountsEachRecordOnceWhereverItLosesTheCluster(t *testing.T) {
 	for _, key := range []kmsg.Key{kmsg.Fetch, kmsg.EndTxn, kmsg.AddOffsetsToTxn} {
 		for nth := int64(1); nth <= 3; nth++ {

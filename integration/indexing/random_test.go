@@ -181,6 +181,7 @@ func (s *site) saveBucket(with, without string) {
 	}
 }
 
+//suite:compat
 func TestRandomHistoriesGiveTheSameResultsWithAndWithoutTheIndex(t *testing.T) {
 	first, count := testbed.Seeds(t, 3)
 	for seed := first; seed < first+count; seed++ {

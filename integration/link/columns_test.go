@@ -81,6 +81,7 @@ func (w *world) objectsInColumns() (keys []string) {
 	return keys
 }
 
+//suite:compat
 func TestBatchesInColumnsComeBackByteForByte(t *testing.T) {
 	runWith(t, layout{source: []string{withBucket, "firn.tier.gc.grace.ms=1000"}}, func(w *world) {
 		w.source.Create("t", 1, "firn.remote.roll.ms=1000", "retention.ms=-1", "message.timestamp.after.max.ms=9000000000000")

@@ -51,6 +51,8 @@ func (w *world) archiveAnEmptiedCopy() *world {
 //
 // Link and chain of links, quorum recovery of the first copy: a copy whose gap ends inside a batch of its source stores
 // the rest of that batch, uncompressed.
+//
+//suite:compat
 func TestAnArchiveSkipsNoRecordOfABatchThatOverlapsItsGap(t *testing.T) {
 	runWith(t, layout{targetNodes: 3, target: []string{withBucket}}, func(w *world) {
 		w.MayEndWith("link_gaps")

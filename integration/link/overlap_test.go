@@ -29,6 +29,7 @@ func (w *world) overlapUploadedRecords(keep bool, kept, lost string) {
 	time.Sleep(30 * time.Minute)
 }
 
+//suite:compat
 func TestAnOverlappingFirstBatchStopsACopyWithAnEmptyLocalLog(t *testing.T) {
 	for _, test := range []struct {
 		name       string

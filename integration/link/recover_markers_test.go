@@ -64,6 +64,8 @@ func (w *world) missAbortMarker(knowsDeletion bool, elections int) {
 }
 
 // The source is in an earlier or a later leader epoch than the abort marker.
+//
+//suite:compat
 func TestACopyWithAnAbortMarkerThatNoCheckpointHasIsStopped(t *testing.T) {
 	for _, knows := range []bool{false, true} {
 		for _, elections := range []int{0, 6} {
@@ -79,6 +81,8 @@ func TestACopyWithAnAbortMarkerThatNoCheckpointHasIsStopped(t *testing.T) {
 }
 
 // One of the elections brings the source to the leader epoch of the abort marker.
+//
+//suite:compat
 func TestACopyWithAnAbortMarkerStaysStoppedAfterElectionsAtTheSource(t *testing.T) {
 	withThreeNodes(t, func(w *world) {
 		w.MayEndWith("link_stopped")

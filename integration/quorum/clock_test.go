@@ -36,6 +36,8 @@ func TestClockOfLeaderSetsLogAppendTime(t *testing.T) {
 
 // The clock of one node jumps ahead and that of another back, while clients work. Nobody is taken for dead, whatever is
 // stored stays for its time, and new records reach the bucket in theirs.
+//
+//suite:compat
 func TestClockStepsDoNotDisturbCluster(t *testing.T) {
 	var history topicHistory
 	settings := []string{"firn.tier.roll.ms=60000", "log.retention.ms=172800000", anyTimestamp}

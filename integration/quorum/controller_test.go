@@ -21,6 +21,8 @@ import (
 )
 
 // Controller and hung disk: elections continue for the other brokers.
+//
+//suite:compat
 func TestControllerElectsLeadersWhileItsLogDiskHangs(t *testing.T) {
 	testbed.InCluster(t, 1, 3, nil, func(c *testbed.Cluster) {
 		c.LogSyncs = time.Millisecond
@@ -46,6 +48,7 @@ func TestControllerElectsLeadersWhileItsLogDiskHangs(t *testing.T) {
 	})
 }
 
+//suite:compat
 func TestControllerElectsLeadersWhileOpeningItsLogs(t *testing.T) {
 	testbed.InCluster(t, 1, 3, nil, func(c *testbed.Cluster) {
 		c.LogSyncs = time.Millisecond

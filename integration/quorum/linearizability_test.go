@@ -25,6 +25,8 @@ import (
 // TestLinearizabilityOfTopicChangesUnderFaults has operators at all nodes change the same few topics, while a seed decides what happens to the
 // nodes and to the network. Whatever they are answered must be explained by one order of all changes. FIRN_SEED=n
 // replays one seed; FIRN_SEEDS=n tries so many.
+//
+//suite:compat
 func TestLinearizabilityOfTopicChangesUnderFaults(t *testing.T) {
 	first, count := testbed.Seeds(t, 3)
 	for seed := first; seed < first+count; seed++ {

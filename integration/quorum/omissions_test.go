@@ -67,6 +67,7 @@ type outcome struct{ may, must days }
 
 var noStatement = outcome{forever, forever}
 
+//suite:compat
 func TestOnlyAStatementRemovesRecordsOfATieredTopic(t *testing.T) {
 	first, count := testbed.Seeds(t, 4)
 	for seed := first; seed < first+count; seed++ {

@@ -99,6 +99,7 @@ func TestUpgradeKeepsTheRecordsOfAPausedTopicUntilRetentionIsSet(t *testing.T) {
 	})
 }
 
+//suite:compat
 func TestUpgradeSurvivesAPowerCutAtEachWrite(t *testing.T) {
 	var cuts []*machine.Disks
 	testbed.InCluster(t, 1, 1, nil, func(c *testbed.Cluster) {

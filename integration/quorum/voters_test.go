@@ -106,6 +106,8 @@ func TestVoterMajorityIsLostAndReturns(t *testing.T) {
 }
 
 // The controller goes on looking for a node, however long that is away.
+//
+//suite:compat
 func TestVoterServesPromptlyAfterLongDowntime(t *testing.T) {
 	testbed.InCluster(t, 4, 3, nil, func(c *testbed.Cluster) {
 		c.Begin(1, 2, 3)
@@ -216,6 +218,8 @@ func TestVoterStaysOutAfterRemoval(t *testing.T) {
 }
 
 // A copy of a node's disks is started elsewhere. One of the two serves, and the cluster goes on.
+//
+//suite:release
 func TestVoterStartedTwiceFromCopiedDisk(t *testing.T) {
 	for name, id := range map[string]int{"a voter": 3, "a broker": 4} {
 		t.Run(name, func(t *testing.T) {
@@ -350,6 +354,8 @@ func upTo(random *rand.Rand, most time.Duration) time.Duration {
 }
 
 // Three controllers end at once, again and again, while topics change. What was acknowledged stays.
+//
+//suite:compat
 func TestVoterQuorumSurvivesRepeatedKills(t *testing.T) {
 	testbed.InReplicated(t, 1, func(c *testbed.Cluster) {
 		history, randoms := &topicHistory{}, map[int]*rand.Rand{}

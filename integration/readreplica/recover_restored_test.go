@@ -58,6 +58,7 @@ func (w *world) restoreOrdersAndRecover(voter, survivor *host) (uploaded, next i
 	return uploaded, report.Gaps[0].Ceiling
 }
 
+//suite:compat
 func TestMissedDetachIsRepeatedWithoutTheTopicThatWasRestoredFromTheSource(t *testing.T) {
 	for _, prefix := range []string{"", "old."} {
 		t.Run("prefix="+prefix, func(t *testing.T) {

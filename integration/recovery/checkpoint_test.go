@@ -41,6 +41,8 @@ func TestMissedClusterDefaultsAreRecoveredWithTheTopicSettings(t *testing.T) {
 }
 
 // Quorum recovery and a recreated topic: the new tiered topic has the name, and the old one can still be brought back.
+//
+//suite:compat
 func TestMissedRecreationOfATopicKeepsBoth(t *testing.T) {
 	for _, undone := range []bool{false, true} {
 		t.Run(fmt.Sprint("undone=", undone), func(t *testing.T) {

@@ -12,6 +12,8 @@ import (
 )
 
 // After kill -9 of three nodes two are enough, also if the recovery of their logs takes longer than a session.
+//
+//suite:compat
 func TestTwoOfThreeKilledNodesResumeAfterASlowLogRecovery(t *testing.T) {
 	for _, recovery := range []time.Duration{time.Second, 15 * time.Second} {
 		for gone := 1; gone <= 3; gone++ {

@@ -103,6 +103,8 @@ func TestTwoOfThreeAreLostForGood(t *testing.T) {
 
 // Broker 4 commits segments to the bucket and drops its copy, and the cluster is recovered from the log of
 // broker 5, which has not heard of that. The records are found in the bucket.
+//
+//suite:compat
 func TestWhatTheLogDoesNotKnowIsFoundInTheBucket(t *testing.T) {
 	for name, checkpoints := range map[string]string{"a newer checkpoint": "60000", "an older checkpoint": "3600000"} {
 		t.Run(name, func(t *testing.T) {

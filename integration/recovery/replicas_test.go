@@ -28,6 +28,8 @@ func loseOneReplicaOf(c *testbed.Cluster, partition int32, settings map[string]s
 }
 
 // Quorum recovery and replication: each partition regains its lost replicas as brokers join.
+//
+//suite:compat
 func TestEveryPartitionRegainsItsReplicasAfterAQuorumRecovery(t *testing.T) {
 	for partition := range int32(2) {
 		t.Run(fmt.Sprint(partition), func(t *testing.T) {

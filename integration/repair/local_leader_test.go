@@ -22,6 +22,7 @@ func withCorruptPreferredReplica(t *testing.T, body func(c *onDisks)) {
 	})
 }
 
+//suite:compat
 func TestLeaderBalancingSkipsACorruptReplicaUntilItIsRepaired(t *testing.T) {
 	withCorruptPreferredReplica(t, func(c *onDisks) {
 		epoch := c.Partition("t").LeaderEpoch

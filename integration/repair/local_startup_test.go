@@ -138,6 +138,7 @@ func (c *onDisks) cut(baseOffset int, size int64) []byte {
 	return intact
 }
 
+//suite:compat
 func TestUntieredOnlyReplicaServesTheSegmentsBesideADamagedOne(t *testing.T) {
 	for _, one := range []struct {
 		base   int

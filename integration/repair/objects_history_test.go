@@ -151,6 +151,7 @@ func TestObjectRepairPrecedesAReassignment(t *testing.T) {
 	}
 }
 
+//suite:compat
 func TestObjectRepairFollowsTheUndoOfADeletion(t *testing.T) {
 	if defect.Expect(t, "deleting a topic removes its local segments without confirming their objects",
 		`objects_damaged: .*no in-sync replica has all the records|^context deadline exceeded$`) {

@@ -92,6 +92,7 @@ func (c *halfLocal) putBack(intact []byte) {
 	c.Within(10*time.Minute, "the replaced object is deleted", func() bool { return !c.kept() })
 }
 
+//suite:compat
 func TestObjectWithoutItsStartOnAnyReplicaIsKeptWhileItsEndIsUploaded(t *testing.T) {
 	withObjects(t, func(cluster objectCluster, sent []*kgo.Record) {
 		c := mergeWithEvicted(cluster, sent)
@@ -104,6 +105,7 @@ func TestObjectWithoutItsStartOnAnyReplicaIsKeptWhileItsEndIsUploaded(t *testing
 	})
 }
 
+//suite:compat
 func TestObjectWithoutItsStartCanBePutBackAfterARestart(t *testing.T) {
 	for how, sealed := range map[string]bool{"missing": false, "short": true} {
 		t.Run(how, func(t *testing.T) {
@@ -178,6 +180,7 @@ func TestObjectWithoutItsStartKeepsServingTheRecordsAfterItsCorruptChunk(t *test
 	})
 }
 
+//suite:compat
 func TestObjectWithoutItsStartKeepsServingTheRecordsBeforeItsCorruptChunk(t *testing.T) {
 	for _, ending := range []string{"restored", "trimmed"} {
 		t.Run(ending, func(t *testing.T) {

@@ -156,6 +156,7 @@ func corruptTheLastInSyncReplica(c *testbed.Cluster) {
 	testbed.ExpectEqual(c.T, "leader", c.Partition("t").Leader, -1)
 }
 
+//suite:compat
 func TestCorruptReplicaLastInISRResignsLeadership(t *testing.T) {
 	t.Run("until its files are back", func(t *testing.T) {
 		inPair(t, "1", func(c *testbed.Cluster) {
@@ -200,6 +201,7 @@ func expectTheCorruptLogKept(c *testbed.Cluster) {
 	c.ExpectHealth(1, "records_lost", "topics_untiered", "two_replicas")
 }
 
+//suite:compat
 func TestCorruptReplicaKeepsRecordsAfterMissedUncleanElection(t *testing.T) {
 	for _, written := range []int{0, 200} {
 		t.Run(fmt.Sprint(written, " new records"), func(t *testing.T) {

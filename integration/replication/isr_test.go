@@ -172,6 +172,8 @@ func TestISRExcludesOneFollowerThatDoesNotFetch(t *testing.T) {
 }
 
 // The leader stays, because the follower of another topic still reaches it.
+//
+//suite:compat
 func TestISRExcludesAllFollowersThatDoNotFetch(t *testing.T) {
 	testbed.BesideController(t, nil, func(c *testbed.Cluster) {
 		c.Begin(5)

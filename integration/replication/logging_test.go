@@ -152,6 +152,7 @@ func busy(c *testbed.Cluster) (work func()) {
 	}
 }
 
+//suite:compat
 func TestLoggingHasNoWarningsInRollingRestart(t *testing.T) {
 	testbed.InCluster(t, 1, 3, nil, func(c *testbed.Cluster) {
 		logs := c.KeepLogs()
@@ -175,6 +176,7 @@ func TestLoggingHasNoWarningsInRollingRestart(t *testing.T) {
 	})
 }
 
+//suite:compat
 func TestLoggingHasNoWarningsWhenEmptyVolumeRecovers(t *testing.T) {
 	testbed.InCluster(t, 1, 3, nil, func(c *testbed.Cluster) {
 		logs := c.KeepLogs()

@@ -22,6 +22,8 @@ import (
 
 // A broker comes back without its disks. Its partitions wait for the operator, who gives up what the bucket does not
 // have. Then the history is there again, and new records come behind it.
+//
+//suite:compat
 func TestLostDiskContinuesFromBucketAfterUncleanElection(t *testing.T) {
 	testbed.InCluster(t, 1, 3, nil, func(c *testbed.Cluster) {
 		c.Begin(1, 2, 3)

@@ -253,6 +253,8 @@ func TestPowerLossDoesNotWaitForLongGoneBroker(t *testing.T) {
 
 // docs/reference/guarantees.md: the last leader is enough if it flushed before it acknowledged. One machine loses
 // power here.
+//
+//suite:compat
 func TestPowerLossNeedsOnlyLastLeaderEvenIfItWasController(t *testing.T) {
 	testbed.InCluster(t, 1, 3, nil, func(c *testbed.Cluster) {
 		c.Begin(1, 2, 3, 4)

@@ -142,6 +142,7 @@ func TestRebalanceGivesANewBrokerItsShareAlthoughTheControllerDies(t *testing.T)
 	})
 }
 
+//suite:compat
 func TestRebalanceReplacesABrokerThatStaysAwayAndFillsItAgain(t *testing.T) {
 	rebalancing(t, []string{"firn.rebalance=true"}, []int{1, 2, 3, 4}, func(c *testbed.Cluster, sent [][]*kgo.Record) {
 		expectBalanced(c, evenOnFour, sent)

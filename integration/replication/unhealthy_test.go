@@ -132,6 +132,7 @@ func inEachRole(t *testing.T, fault sickFault, roles ...string) {
 	}
 }
 
+//suite:compat
 func TestUnhealthyNodeWithHungDiskHandsOverAndReturns(t *testing.T) {
 	for _, fault := range diskFaults() {
 		if fault.check == "nodes_disk_slow" {
@@ -232,6 +233,7 @@ func TestIsolatedLeaderRedirectsProducers(t *testing.T) {
 	}
 }
 
+//suite:compat
 func TestIsolatedLeaderIsReplacedIfFollowersCannotReachIt(t *testing.T) {
 	for name, ports := range map[string][]string{"broker port": {"9092"}, "all ports": {"9092", "9093"}} {
 		block := func(c *testbed.Cluster, id int, sick bool) {

@@ -306,6 +306,7 @@ func TestOwnershipAfterRecoveryWithTieringDisabled(t *testing.T) {
 	})
 }
 
+//suite:compat
 func TestOwnershipLossEndsSlowUpload(t *testing.T) {
 	withOwner(t, func(c *testbed.Cluster) {
 		slow := objectstoretest.Rule{When: testbed.SegmentPuts(), Then: objectstoretest.Over(objectstoretest.NewLink(1))}

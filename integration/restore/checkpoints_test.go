@@ -34,6 +34,8 @@ func ledByAnother(c *testbed.Cluster, than int, topic string, partitions int32) 
 
 // The controller collects what was removed from the bucket, and is cut off after it has asked what there is.
 // Meanwhile a partition is copied anew under its successor. None of that may go.
+//
+//suite:compat
 func TestGarbageCollectionByIsolatedControllerSparesNewUploads(t *testing.T) {
 	testbed.InCluster(t, 19, 3, nil, func(c *testbed.Cluster) {
 		c.Begin(1, 2, 3)

@@ -65,6 +65,8 @@ func TestOwnershipAcceptsCrashedNodesAfterATakeBack(t *testing.T) {
 }
 
 // The snapshots have the records of the upload that they lack. The controller has no log, so it cannot know that.
+//
+//suite:compat
 func TestOwnershipAdoptionKeepsTheRecordsThatTheSnapshotsHave(t *testing.T) {
 	testbed.BesideController(t, []string{"firn.tier.roll.ms=120000"}, func(c *testbed.Cluster) {
 		c.CreateOn([]int{1, 2, 3}, "t", testbed.Tiered(nil))

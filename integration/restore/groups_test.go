@@ -101,6 +101,8 @@ func TestRestoreKeepsOffsetsOfLostCoordinator(t *testing.T) {
 //
 // Restore without the backup and transactions, groups: partitions end at different times. With --rewind-groups no input
 // is skipped.
+//
+//suite:compat
 func TestRewindMovesGroupsToWhereAllPartitionsAreComplete(t *testing.T) {
 	testbed.InScenario(t, 113, withoutBackup, func(s *testbed.Scenario) { // a restore point needs no rewind
 		s.CreateTopic("input", 1, testbed.Tiered(nil))
@@ -233,6 +235,8 @@ func withJob(s *testbed.Scenario) {
 }
 
 // The restored cluster is lost before the first upload of the output, and its first checkpoints are deleted.
+//
+//suite:compat
 func TestRewindGoesNoFurtherInLaterRestores(t *testing.T) {
 	for _, uploads := range []bool{false, true} {
 		t.Run(fmt.Sprint("other uploads: ", uploads), func(t *testing.T) {
@@ -260,6 +264,8 @@ func TestRewindGoesNoFurtherInLaterRestores(t *testing.T) {
 }
 
 // The operator has forgotten to rewind the groups, and repeats the restore without naming a cluster.
+//
+//suite:compat
 func TestRewindInRepeatedRestorePrecedesFirstLoss(t *testing.T) {
 	testbed.InScenario(t, 109, withoutBackup, func(s *testbed.Scenario) { // a restore point needs no rewind
 		withJob(s)

@@ -153,6 +153,8 @@ func (l *lostCluster) finish(at interruption, options firn.RestoreOptions) {
 
 // Restore and kill -9, power loss: no node starts on it, no checkpoint has a part of it, and the same command finishes
 // it.
+//
+//suite:compat
 func TestRestoreResumesAfterKillAtAnyStep(t *testing.T) {
 	testbed.InScenario(t, 96, testbed.SmallInternalTopics, func(s *testbed.Scenario) {
 		lost := loseCluster(s)
@@ -174,6 +176,7 @@ func TestRestoreResumesAfterKillAtAnyStep(t *testing.T) {
 	})
 }
 
+//suite:compat
 func TestRestoreTopicResumesAfterKillAtAnyStep(t *testing.T) {
 	testbed.InScenario(t, 97, testbed.SmallInternalTopics, func(s *testbed.Scenario) {
 		lost := loseCluster(s)
@@ -208,6 +211,7 @@ func TestRestoreTopicResumesAfterKillAtAnyStep(t *testing.T) {
 	})
 }
 
+//suite:compat
 func TestRestoreResumesWithRemainingPartitionsOfWideTopic(t *testing.T) {
 	testbed.InScenario(t, 98, testbed.SmallInternalTopics, func(s *testbed.Scenario) {
 		const partitions = 260
@@ -285,6 +289,8 @@ func TestRestoreIsUnfinishedUntilOffsetsAreStored(t *testing.T) {
 }
 
 // An interrupted restore leaves directories on which no node starts, and is begun again by the same command.
+//
+//suite:compat
 func TestRestoreStartsAgainAfterInterruption(t *testing.T) {
 	testbed.InScenario(t, 89, testbed.SmallInternalTopics, func(s *testbed.Scenario) {
 		s.CreateTopic("events", 1, testbed.Tiered(nil))

@@ -142,6 +142,7 @@ func TestOwnershipRejectsOldDiskSnapshotOnEveryStart(t *testing.T) {
 	})
 }
 
+//suite:compat
 func TestOwnershipStopsOldDiskSnapshotAfterOutage(t *testing.T) {
 	withOwner(t, func(c *testbed.Cluster) {
 		outdatedDisks(c)
@@ -176,6 +177,7 @@ func TestOwnershipRewritesLostCheckpoint(t *testing.T) {
 	})
 }
 
+//suite:compat
 func TestOwnershipOfEmptiedBucketKeepsLocalSegmentsUntilAdoption(t *testing.T) {
 	testbed.BesideController(t, []string{"firn.tier.roll.ms=2000"}, func(c *testbed.Cluster) {
 		c.CreateOn([]int{1, 2}, "t", map[string]string{"retention.ms": "-1", "local.retention.ms": "300000"})
@@ -236,6 +238,7 @@ func takeOverNode4(c *testbed.Cluster) {
 	c.Begin(5)
 }
 
+//suite:compat
 func TestOwnershipLossAllowsStartButNoBucketWrites(t *testing.T) {
 	withOwner(t, func(c *testbed.Cluster) {
 		old := c.ClusterID()
@@ -256,6 +259,7 @@ func TestOwnershipLossAllowsStartButNoBucketWrites(t *testing.T) {
 	})
 }
 
+//suite:compat
 func TestOwnershipLossUploadsNoErasedRecord(t *testing.T) {
 	testbed.InCluster(t, 1, 0, nil, func(c *testbed.Cluster) {
 		c.Voters, c.Brokers = []int{4}, []string{testbed.Address(4)}

@@ -80,6 +80,8 @@ func TestRestoreKeepsUsersAndACLs(t *testing.T) {
 
 // An offset that a client wants to be kept for a time of its own is kept for that time, whatever happens meanwhile, and
 // one whose time is over does not come back.
+//
+//suite:compat
 func TestRestoreKeepsOffsetExpiry(t *testing.T) {
 	testbed.InScenario(t, 88, testbed.SmallInternalTopics, func(s *testbed.Scenario) {
 		s.CreateTopic("events", 1, testbed.Tiered(nil))

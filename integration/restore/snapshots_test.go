@@ -104,6 +104,8 @@ func TestOwnershipAcceptsOneBrokerFromASnapshot(t *testing.T) {
 }
 
 // The uploads are stored but seem to fail, so their ids are first reserved and later garbage.
+//
+//suite:compat
 func TestOwnershipAcceptsUncommittedUploadsAfterCrashes(t *testing.T) {
 	withUploadingCluster(t, func(c *testbed.Cluster) {
 		for id := 1; id <= 3; id++ {

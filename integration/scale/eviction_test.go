@@ -13,6 +13,8 @@ import (
 )
 
 // Each disk is far smaller than one segment, and is written five times before retention first runs.
+//
+//suite:compat
 func TestSmallDisksTakeFiveTimesTheirSize(t *testing.T) {
 	const diskBytes, recordBytes, pause = 8 << 20, 32 << 10, 100 * time.Millisecond
 	for _, partitions := range []int32{1, 4} {
@@ -45,6 +47,8 @@ func TestSmallDisksTakeFiveTimesTheirSize(t *testing.T) {
 }
 
 // Producers are rejected at the reserve, so active segments must be rolled well before it.
+//
+//suite:compat
 func TestActiveSegmentsLeaveTheReserveFree(t *testing.T) {
 	const diskBytes, recordBytes, pause = 8 << 20, 32 << 10, 200 * time.Millisecond
 	for nodes, reserveBytes := range map[int]int{1: diskBytes * 13 / 16, 3: diskBytes * 10 / 16} {
@@ -66,6 +70,7 @@ func TestActiveSegmentsLeaveTheReserveFree(t *testing.T) {
 	}
 }
 
+//suite:compat
 func TestHealthExpectsNoFullDiskFromUploadedSegments(t *testing.T) {
 	for _, evicts := range []bool{true, false} {
 		Run(t, 1, []string{fmt.Sprint("firn.tier.eviction.enable=", evicts), "firn.tier.roll.ms=60000"}, func(c *Cluster) {
@@ -83,6 +88,8 @@ func TestHealthExpectsNoFullDiskFromUploadedSegments(t *testing.T) {
 }
 
 // The untiered topic would use up the free space in four days, but the evictable space only in twelve.
+//
+//suite:compat
 func TestHealthCountsEvictableSegmentsAsRoomForOtherTopics(t *testing.T) {
 	Run(t, 1, []string{"firn.tier.roll.ms=60000"}, func(c *Cluster) {
 		c.Create("tiered", 1, "retention.ms=-1")

@@ -164,6 +164,7 @@ func (c *Cluster) seedPages(partitions, days int) {
 	time.Sleep(70 * time.Second) // the checkpoint of these changes is no page's cost
 }
 
+//suite:compat
 func TestEveryPageIsBoundedOnYearsOfHistory(t *testing.T) {
 	nodes, partitions := 1, 400
 	if *referencePages {

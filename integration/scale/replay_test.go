@@ -36,6 +36,7 @@ func workloads() (grid []workload) {
 	return grid
 }
 
+//suite:compat
 func TestReplayKeepsThePaceAndDownloadsOnce(t *testing.T) {
 	for _, w := range workloads() {
 		t.Run(fmt.Sprintf("%+v", w), func(t *testing.T) {
@@ -52,6 +53,7 @@ func TestReplayKeepsThePaceAndDownloadsOnce(t *testing.T) {
 	}
 }
 
+//suite:compat
 func TestReplayOfAThousandPartitionsSurvivesPauses(t *testing.T) {
 	runReplay(t, 1000, usualBatches, noDiskCache, func(r *replay) {
 		c := r.consumer(0, 1000, 1)
@@ -65,6 +67,7 @@ func TestReplayOfAThousandPartitionsSurvivesPauses(t *testing.T) {
 	})
 }
 
+//suite:compat
 func TestReplayInSmallFetchesFinishesTheChunksThatItHasBegun(t *testing.T) {
 	runReplay(t, 200, usualBatches, noDiskCache, func(r *replay) {
 		c := r.consumer(0, 200, 1)
@@ -74,6 +77,7 @@ func TestReplayInSmallFetchesFinishesTheChunksThatItHasBegun(t *testing.T) {
 	})
 }
 
+//suite:compat
 func TestReplayMovesStoppedChunksToTheDiskCache(t *testing.T) {
 	for _, stop := range []string{"paused partitions", "vanished consumer"} {
 		t.Run(stop, func(t *testing.T) {
@@ -100,6 +104,7 @@ func TestReplayMovesStoppedChunksToTheDiskCache(t *testing.T) {
 	}
 }
 
+//suite:compat
 func TestReplayOfLargeBatchesStaysWithinTheMemory(t *testing.T) {
 	for _, consumers := range []int{1, 24} {
 		runReplay(t, 24, Shape{ValueBytes: 30_000_000}, noDiskCache, func(r *replay) {

@@ -20,6 +20,7 @@ func withSevenYears(t *testing.T, body func(c *Cluster)) {
 
 const allHours = sevenYears * 24
 
+//suite:compat
 func TestRetentionReadsNothingWhileNothingIsDue(t *testing.T) {
 	byAge, bySize := fmt.Sprint((allHours-10)*hourMillis), fmt.Sprint((allHours-11)*hourlyBytes-hourlyBytes/2)
 	for name, test := range map[string]struct{ undoMs, setting, limit string }{

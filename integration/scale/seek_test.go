@@ -61,6 +61,7 @@ func TestSeekScansASegmentWithoutBoundsOnceDespiteTimeouts(t *testing.T) {
 	})
 }
 
+//suite:compat
 func TestSeekSkipsSegmentsByTheirBounds(t *testing.T) {
 	const count, batches, size = 100, 100, 5 << 20
 	var segments []*Segment

@@ -8,6 +8,8 @@ import (
 )
 
 // One stall raises the silence that a stream is allowed to three times its length, even if its connection closes.
+//
+//suite:compat
 func TestReplayKeepsThePaceBesideAGroupThatVanishedAfterAStall(t *testing.T) {
 	runReplay(t, 200, usualBatches, noDiskCache, func(r *replay) {
 		var group []*consumer

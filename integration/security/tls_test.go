@@ -29,6 +29,7 @@ func brokersAre(g *testbed.Guarded, count int) {
 	})
 }
 
+//suite:compat
 func TestTLSAndSASLSupportReplicationFailoverAndRestore(t *testing.T) {
 	for _, test := range []struct{ protocol, mechanism, rejection string }{
 		{"SSL", "", "add its principal to super.users"},

@@ -37,6 +37,8 @@ func keepsAnHour() map[string]string {
 
 // The pinned history is read from the bucket while the broker lives on: retention and collection leave it alone until
 // the pin is ended. Without a pin it is gone, and that is said.
+//
+//suite:compat
 func TestBulkReadPinKeepsRemoteSegments(t *testing.T) {
 	testbed.InScenario(t, 90, nil, func(s *testbed.Scenario) {
 		s.CreateTopic("events", 1, keepsAnHour())
@@ -97,6 +99,8 @@ func endPin(s *testbed.Scenario, id string) {
 }
 
 // A lease ends by itself, can be extended, and survives a restart. It keeps a deleted topic, too.
+//
+//suite:compat
 func TestBulkReadPinExpiresWithLease(t *testing.T) {
 	testbed.InScenario(t, 91, []string{"firn.tier.undo.ms=0"}, func(s *testbed.Scenario) {
 		s.CreateTopic("events", 1, testbed.Tiered(nil))

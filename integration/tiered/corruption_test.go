@@ -192,6 +192,7 @@ func TestCorruptSegmentOfOnlyReplicaDoesNotBlockLastUpload(t *testing.T) {
 	})
 }
 
+//suite:compat
 func TestCorruptSegmentDeletesNoLocalSegmentThatBucketLacks(t *testing.T) {
 	t.Run("the bucket is empty", func(t *testing.T) {
 		corruptWithoutRemoteCopies(t, func(c *testbed.Cluster) []string { return c.Objects("") })

@@ -76,6 +76,8 @@ func outliveMarkers(c *testbed.Cluster) {
 }
 
 // The local cleaner finds no record of the marker's transaction.
+//
+//suite:compat
 func TestDisableTieringKeepsACommittedTransactionOfACompactedTopic(t *testing.T) {
 	withARemoteTransaction(t, kgo.TryCommit, func(c *testbed.Cluster) {
 		outliveMarkers(c)
@@ -84,6 +86,8 @@ func TestDisableTieringKeepsACommittedTransactionOfACompactedTopic(t *testing.T)
 }
 
 // The local cleaner removes the transaction from its index. An outage keeps the bucket from being compacted.
+//
+//suite:compat
 func TestDisableTieringKeepsATransactionOfACompactedTopicAborted(t *testing.T) {
 	for _, policy := range []string{"compact", "delete"} {
 		t.Run("then "+policy, func(t *testing.T) {
@@ -103,6 +107,8 @@ func TestDisableTieringKeepsATransactionOfACompactedTopicAborted(t *testing.T) {
 }
 
 // The consumer continues at the local log start offset. A link copies what it reads.
+//
+//suite:compat
 func TestReaderOfACompactedTopicGetsTheMarkerOfARemoteTransaction(t *testing.T) {
 	withARemoteTransaction(t, kgo.TryCommit, func(c *testbed.Cluster) {
 		outliveMarkers(c)

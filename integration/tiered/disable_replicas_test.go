@@ -33,6 +33,8 @@ func movedThenLocal(c *testbed.Cluster) {
 }
 
 // Reassignment and disabling tiered storage: remote segments are kept until every replica has the remaining log.
+//
+//suite:compat
 func TestDisableTieringKeepsRecordsAcrossLeaderChange(t *testing.T) {
 	testbed.BesideController(t, nil, func(c *testbed.Cluster) {
 		movedThenLocal(c)
@@ -80,6 +82,8 @@ func disableTier(c *testbed.Cluster) {
 }
 
 // Only broker 1 has the old records on its disk, and it need not be the leader.
+//
+//suite:compat
 func TestDisableTieringGivesEveryReplicaWholeLog(t *testing.T) {
 	for _, replicas := range [][]int32{{1, 3, 2}, {3, 2, 1}} {
 		t.Run(fmt.Sprint("led by ", replicas[0]), func(t *testing.T) {
@@ -182,6 +186,7 @@ func TestDisableTieringKeepsRecentRecordsDespiteOldTimestampsAtLeader(t *testing
 	})
 }
 
+//suite:compat
 func TestDisableTieringCopiesOnlyAfterHiddenRecordsAreRemoved(t *testing.T) {
 	testbed.BesideController(t, []string{"firn.tier.gc.grace.ms=180000", "firn.tier.undo.ms=180000"}, func(c *testbed.Cluster) {
 		c.CreateOn([]int{1}, "t", testbed.Tiered(map[string]string{"local.retention.ms": "-2", "min.insync.replicas": "2"}))
@@ -206,6 +211,8 @@ func TestDisableTieringCopiesOnlyAfterHiddenRecordsAreRemoved(t *testing.T) {
 }
 
 // Unclean election and disabling tiered storage: uploaded records stay, in the bucket if no disk has them.
+//
+//suite:compat
 func TestDisableTieringWithLostDiskDeletesNothingFromBucket(t *testing.T) {
 	testbed.BesideController(t, []string{"firn.tier.roll.ms=2000"}, func(c *testbed.Cluster) {
 		sent := disableTierWithALaggingReplica(c)
@@ -228,6 +235,7 @@ func TestDisableTieringWithLostDiskDeletesNothingFromBucket(t *testing.T) {
 	})
 }
 
+//suite:compat
 func TestDisableTieringKeepsRemoteOnlyRecordsUntilDropped(t *testing.T) {
 	for name, settings := range map[string][]string{
 		"local retention is raised": {"local.retention.ms=-2"}, "the topic is compacted": {"cleanup.policy=compact"},
@@ -289,6 +297,7 @@ func TestDisableTieringDropKeepsRecordsThatReplicaCanCopy(t *testing.T) {
 	})
 }
 
+//suite:compat
 func TestDisableTieringKeepsRemoteCopyOfCorruptLocalSegment(t *testing.T) {
 	testbed.BesideUndoController(t, func(c *testbed.Cluster) {
 		c.CreateOn([]int{1}, "t", testbed.Tiered(map[string]string{"local.retention.ms": "-2", "firn.remote.roll.ms": "2000"}))
@@ -333,6 +342,7 @@ func disableTierWithALaggingReplica(c *testbed.Cluster) []*kgo.Record {
 	return sent
 }
 
+//suite:release
 func TestDisableTieringKeepsFormerLeadersRecordsInUncleanElection(t *testing.T) {
 	for _, outage := range []bool{false, true} {
 		t.Run(fmt.Sprint("outage=", outage), func(t *testing.T) {
@@ -356,6 +366,8 @@ func TestDisableTieringKeepsFormerLeadersRecordsInUncleanElection(t *testing.T) 
 }
 
 // The elected replica discards its log, which ends below the remote end, so only the bucket has the records.
+//
+//suite:compat
 func TestDisableTieringRevertedKeepsRecordsAfterUncleanElectionWithLostDisk(t *testing.T) {
 	testbed.BesideController(t, []string{"firn.tier.roll.ms=2000"}, func(c *testbed.Cluster) {
 		sent := disableTierWithALaggingReplica(c)

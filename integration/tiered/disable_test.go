@@ -260,6 +260,8 @@ func TestDisableTieringKeepsRemoteRecordsWithoutTimestampsBeforeRecentOne(t *tes
 }
 
 // Local retention allows no segment to go, so the replicas copy the whole log from broker 1.
+//
+//suite:compat
 func TestDisableTieringDuringOutageLosesNothingAndReportsNoFailedUpload(t *testing.T) {
 	for _, fault := range []objectstoretest.Fault{objectstoretest.Refuse(), objectstoretest.Stall()} {
 		t.Run(fault.String(), func(t *testing.T) {

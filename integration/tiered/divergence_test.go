@@ -60,6 +60,7 @@ func electDiverged(t *testing.T, before, after func(c *testbed.Cluster)) {
 	})
 }
 
+//suite:compat
 func TestDivergedLogIsKeptByLocalRetention(t *testing.T) {
 	electDiverged(t, func(*testbed.Cluster) {}, func(c *testbed.Cluster) {
 		folders := c.LostFolders(1)
@@ -71,6 +72,7 @@ func TestDivergedLogIsKeptByLocalRetention(t *testing.T) {
 	})
 }
 
+//suite:compat
 func TestDivergedLogKeepsHiddenRecordsUntilElection(t *testing.T) {
 	electDiverged(t, func(c *testbed.Cluster) { c.Must(c.DeleteBelow(40)) }, func(c *testbed.Cluster) {
 		_, err := c.UndoRecords()
@@ -78,6 +80,7 @@ func TestDivergedLogKeepsHiddenRecordsUntilElection(t *testing.T) {
 	})
 }
 
+//suite:compat
 func TestDivergedLogDoesNotBringBackErasedKey(t *testing.T) {
 	electDiverged(t, func(c *testbed.Cluster) {
 		if status, body := c.HTTP(4, http.MethodPost, view.PathErase+"/t?format=text", "key 2005"); status != http.StatusOK {

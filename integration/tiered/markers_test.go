@@ -84,6 +84,7 @@ func electAfterTheDiskIsLost(c *testbed.Cluster) {
 	c.Must(c.Elect(kadm.ElectLiveReplica, "t"))
 }
 
+//suite:compat
 func TestLostMarkerKeepsOutcomeOfUploadedTransaction(t *testing.T) {
 	for name, lose := range map[string]func(c *testbed.Cluster){
 		"restore": func(c *testbed.Cluster) { restoreFromNothing(c, firn.RestoreOptions{}) },

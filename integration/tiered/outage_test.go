@@ -112,6 +112,8 @@ func readCold(s *testbed.Scenario, topic string, offset int64) error {
 
 // TestOutageFillsDisk: the reserve refuses producers before the disk is full. When the bucket is back, the disk
 // empties into it and they go on, all without a hand.
+//
+//suite:compat
 func TestOutageFillsDisk(t *testing.T) {
 	testbed.InScenario(t, 61, nil, func(s *testbed.Scenario) {
 		s.CreateTopic("events", 1, testbed.Tiered(nil))
@@ -171,6 +173,8 @@ func metricTotal(s *testbed.Scenario, name string) float64 {
 // so the reassignment keeps the replicas that can.
 //
 // Reassignment and unreachable bucket: the reassignment waits, and the old replicas keep accepting writes.
+//
+//suite:compat
 func TestOutageAllowsWritesToIdlePartitionAfterReassignment(t *testing.T) {
 	testbed.BesideController(t, []string{"firn.tier.roll.ms=10000"}, func(c *testbed.Cluster) {
 		c.CreateOn([]int{1, 2}, "t", testbed.Tiered(map[string]string{"local.retention.ms": "-2"}))
@@ -271,6 +275,8 @@ func TestOutageAllowsNewGroupToCommitAfterReassignment(t *testing.T) {
 }
 
 // The id of each failed upload stays in the metadata until the bucket is back, so retries must not reserve new ones.
+//
+//suite:compat
 func TestOutageDoesNotGrowMetadata(t *testing.T) {
 	quiet := []string{"log.retention.check.interval.ms=300000", "remote.log.manager.task.interval.ms=30000"}
 	testbed.InCluster(t, 1, 1, quiet, func(c *testbed.Cluster) {
@@ -318,6 +324,8 @@ func TestOutageDuringNodeRestart(t *testing.T) {
 }
 
 // The sizes are scaled down: a segment takes 86 seconds, like 1 GiB at 100 Mbit/s, or longer than its reservation.
+//
+//suite:compat
 func TestOutageBacklogIsUploadedOverSlowLink(t *testing.T) {
 	const partitions, segments, segmentBytes = 2, 4, 20_000
 	timers := []string{"log.retention.check.interval.ms=300000", "remote.log.manager.task.interval.ms=30000"}
@@ -351,6 +359,8 @@ func TestOutageBacklogIsUploadedOverSlowLink(t *testing.T) {
 }
 
 // TestOutageDoesNotBlockClients has a bucket refuse everything for an hour, and then lose answers.
+//
+//suite:compat
 func TestOutageDoesNotBlockClients(t *testing.T) {
 	testbed.InScenario(t, 44, []string{testbed.BriefUndo}, func(s *testbed.Scenario) {
 		s.CreateTopic("events", 1, testbed.Tiered(nil))

@@ -190,6 +190,7 @@ func TestPackAndStorageClassApplyToLastUploads(t *testing.T) {
 	}
 }
 
+//suite:compat
 func TestPackSecondRunFinishesPartitionsOfFailedLeader(t *testing.T) {
 	testbed.InCluster(t, 1, 3, []string{noMerges}, func(c *testbed.Cluster) {
 		c.Begin(1, 2, 3)

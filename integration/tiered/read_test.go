@@ -245,6 +245,8 @@ func (w *twins) compareAll() {
 // give the same answers at every offset, for every time and epoch, although one has most of itself in the bucket only.
 //
 // read_committed works on segments without aborted transactions.
+//
+//suite:compat
 func TestRemoteReadMatchesLocalRead(t *testing.T) {
 	for seed := range uint64(3) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
@@ -355,6 +357,7 @@ func (c *fetchCounter) OnBrokerWrite(_ kgo.BrokerMetadata, key int16, _ int, _, 
 	}
 }
 
+//suite:compat
 func TestRemoteReadReplaysWideTopicAtStoreSpeed(t *testing.T) {
 	const partitions, objects = 200, 5
 	testbed.InScenario(t, 65, []string{"firn.tier.merge.bytes=0"}, func(s *testbed.Scenario) {
@@ -418,6 +421,8 @@ func TestRemoteReadReplaysWideTopicAtStoreSpeed(t *testing.T) {
 
 // Two copies of one random history of keys, with tombstones, transactions, leader epochs and a deleted prefix, of which
 // one is compacted in the bucket: whoever reads one knows what whoever reads the other knows, and gets on from anywhere.
+//
+//suite:compat
 func TestRemoteReadOfCompactedLogMatchesLocalRead(t *testing.T) {
 	for seed := range uint64(2) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {

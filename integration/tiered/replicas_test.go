@@ -56,6 +56,8 @@ func TestTieredReplicaLeadersCrashWithoutLoss(t *testing.T) {
 
 // C is away for longer than delete.retention.ms, in which a key is deleted and the log is cleaned. C comes
 // back, and the key stays deleted; what has deleted it goes in the end.
+//
+//suite:compat
 func TestTieredReplicaKeepsDeletionsMadeWhileItWasDown(t *testing.T) {
 	testbed.InReplicated(t, 1, func(c *testbed.Cluster) {
 		c.CreateReplicated("t", 1, listed(testbed.Compacted(map[string]string{"delete.retention.ms": "60000"}))...)
@@ -95,6 +97,8 @@ func TestTieredReplicaKeepsDeletionsMadeWhileItWasDown(t *testing.T) {
 }
 
 // A has uploaded more than C has. C is elected uncleanly, and goes on where the bucket ends.
+//
+//suite:compat
 func TestTieredReplicaWithShortLogLeadsFromRemoteEnd(t *testing.T) {
 	testbed.InCluster(t, 1, 3, []string{testbed.NoBackup}, func(c *testbed.Cluster) {
 		const a, b = 4, 5 // the others keep the metadata

@@ -156,6 +156,8 @@ func TestRemoteDeletionOfTopicLeavesNothingInBucket(t *testing.T) {
 
 // TestUploadSurvivesCrashAtEachBucketCall ends the broker just before each of the calls, other than reading, that it makes of
 // the bucket while a topic sinks into it and is deleted.
+//
+//suite:compat
 func TestUploadSurvivesCrashAtEachBucketCall(t *testing.T) {
 	const calls = 8 // that many there are at least: six segments, and their removal
 	for number := range int64(calls) {
@@ -205,6 +207,8 @@ func TestUploadSurvivesCrashAtEachBucketCall(t *testing.T) {
 
 // TestUploadSurvivesCrashAtAnyStep cuts the power at some operation of a disk, be it that of the logs or that of the
 // metadata, while segments roll, are copied, committed and dropped.
+//
+//suite:compat
 func TestUploadSurvivesCrashAtAnyStep(t *testing.T) {
 	const rounds = 6
 	for seed := range uint64(8) {
@@ -261,6 +265,8 @@ func TestUploadResumesWithoutGapAfterPause(t *testing.T) {
 }
 
 // TestRemoteDeletionOfTopicCanKeepObjects: firn.remote.delete=false keeps them, whatever is collected.
+//
+//suite:compat
 func TestRemoteDeletionOfTopicCanKeepObjects(t *testing.T) {
 	testbed.InScenario(t, 48, nil, func(s *testbed.Scenario) {
 		for _, topic := range []string{"kept", "gone"} {

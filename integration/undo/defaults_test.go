@@ -55,6 +55,8 @@ func TestARetentionThatARestartShortensCanBeUndone(t *testing.T) {
 }
 
 // The records are ten hours old, so the wait is an hour. All other times are the defaults.
+//
+//suite:compat
 func TestTheBucketIsEmptyTwentyMinutesAfterADueTimeThatNoSettingMoves(t *testing.T) {
 	for name, remove := range map[string]func(c *testbed.Cluster){
 		"topic":   func(c *testbed.Cluster) { c.DeleteTopic("t") },

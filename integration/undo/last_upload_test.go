@@ -106,6 +106,7 @@ func TestADeletedTopicWithPausedUploadsComesBack(t *testing.T) {
 	})
 }
 
+//suite:compat
 func TestALongLastUploadEnds(t *testing.T) {
 	for _, history := range []string{"an open transaction", "a transaction at the end and a restart"} {
 		t.Run(history, func(t *testing.T) {

@@ -120,6 +120,7 @@ func TestAnOfflineReplicaOfADeletedTopicUploadsItsLastRecords(t *testing.T) {
 	})
 }
 
+//suite:compat
 func TestADroppedTopicLosesOnlyItsOwnOfflineLog(t *testing.T) {
 	drop := func(c *offlineReplica) {
 		if status, body := c.HTTP(4, http.MethodPost, view.PathUndoDrop+"/t", ""); status != http.StatusOK {

@@ -12,6 +12,8 @@ import (
 
 // Retention hides records for a table after the last checkpoint and before the restore point. The checkpoint interval
 // and the undo periods are the defaults.
+//
+//suite:compat
 func TestRestoreKeepsRecordsThatWereHiddenForATableAfterTheCheckpoint(t *testing.T) {
 	configs := []string{
 		"firn.tier.roll.ms=2000", "firn.tier.merge.bytes=0", "firn.tier.gc.grace.ms=900000",
@@ -50,6 +52,8 @@ func TestRestoreKeepsRecordsThatWereHiddenForATableAfterTheCheckpoint(t *testing
 }
 
 // Every node's file, also that of the restoring node, makes a day the shortest undo period.
+//
+//suite:compat
 func TestRestoreKeepsTheConfiguredShortestUndoPeriod(t *testing.T) {
 	configs := []string{
 		"firn.tier.roll.ms=2000", "firn.tier.merge.bytes=0", "firn.tier.gc.grace.ms=86400000",

@@ -77,6 +77,7 @@ func (c exported) expectComplete(rows int) {
 	}
 }
 
+//suite:compat
 func TestRetentionKeepsWhatATableLacks(t *testing.T) {
 	for name, test := range map[string]struct {
 		tiered, retention string
@@ -172,6 +173,7 @@ func TestAnErasureReachesRecordsThatAreKeptForATable(t *testing.T) {
 	})
 }
 
+//suite:compat
 func TestRecordsThatAreGivenUpLeaveALastingGapInTheTable(t *testing.T) {
 	for name, test := range map[string]struct {
 		tiered string

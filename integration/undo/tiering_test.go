@@ -34,6 +34,7 @@ func TestATopicThatWasDeletedWithTieredStorageDisabledComesBackTiered(t *testing
 	})
 }
 
+//suite:compat
 func TestRemoteSegmentsThatAreAlsoLocalStayForTheWaitAfterTieredStorageIsDisabled(t *testing.T) {
 	disable := func(c *testbed.Cluster) {
 		c.Configure(4, "t", "remote.storage.enable=false", "remote.log.delete.on.disable=true")
@@ -96,6 +97,7 @@ func TestTheOldestRecordSetsTheTimeLimitBeforeTheFirstUpload(t *testing.T) {
 	})
 }
 
+//suite:compat
 func TestHiddenRecordsKeepTheirDueTimeWhenTheTopicIsDeleted(t *testing.T) {
 	for _, lowered := range []string{"firn.undo.ms=60000", "firn.undo.ms=0"} {
 		t.Run(lowered, func(t *testing.T) {

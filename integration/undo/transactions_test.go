@@ -55,6 +55,8 @@ func TestATransactionThatADeletedTopicAbortsCannotCommit(t *testing.T) {
 
 // The producer continues while the only replica is down, so its coordinator no longer knows the outcome. The next
 // transaction ends the other way, and writes to a new topic with the same name if there is one.
+//
+//suite:compat
 func TestATransactionKeepsItsOutcomeThroughALateLastUpload(t *testing.T) {
 	for name, test := range map[string]struct {
 		end  kgo.TransactionEndTry

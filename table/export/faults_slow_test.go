@@ -16,6 +16,7 @@ import (
 	"github.com/firnlog/firn/tiering/objectstore/objectstoretest"
 )
 
+//suite:compat
 func TestErasureSurvivesAKillAtAnyRequest(t *testing.T) {
 	for _, mode := range []string{ModeAppend, ModeUpsert} {
 		synctest.Test(t, func(t *testing.T) {
@@ -41,6 +42,7 @@ func TestErasureSurvivesAKillAtAnyRequest(t *testing.T) {
 	}
 }
 
+//suite:compat
 func TestAnExportAtAnyRequestOfAnErasureLosesNoRow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newSecretWorld(t, ModeUpsert)
@@ -64,6 +66,7 @@ func TestAnExportAtAnyRequestOfAnErasureLosesNoRow(t *testing.T) {
 	})
 }
 
+//suite:compat
 func TestAKillAtAnyRequestOfARepairLosesNoValue(t *testing.T) {
 	for n, killed := 1, true; killed; n++ {
 		synctest.Test(t, func(t *testing.T) {
@@ -85,6 +88,7 @@ func TestAKillAtAnyRequestOfARepairLosesNoValue(t *testing.T) {
 	}
 }
 
+//suite:compat
 func TestAFaultAtAnyRequestLeavesAnUpsertWholeOrAbsent(t *testing.T) {
 	for _, test := range []struct {
 		fault   objectstoretest.Fault

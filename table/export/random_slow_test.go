@@ -13,6 +13,7 @@ import (
 	"github.com/firnlog/firn/tiering/objectstore/objectstoretest"
 )
 
+//suite:compat
 func TestEveryValueOfAnEvolvingSchemaIsInAColumnOrCounted(t *testing.T) {
 	for seed := range *evolutionSeeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -59,6 +60,7 @@ func TestEveryValueOfAnEvolvingSchemaIsInAColumnOrCounted(t *testing.T) {
 	}
 }
 
+//suite:compat
 func TestARandomHistoryOfUpsertsEqualsAMap(t *testing.T) {
 	for seed := range uint64(4) {
 		synctest.Test(t, func(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 	"time"
 )
 
+//suite:compat
 func TestTheFilesOfAKilledRunAreDeleted(t *testing.T) {
 	for _, mode := range []string{ModeAppend, ModeUpsert} {
 		t.Run(mode, func(t *testing.T) {

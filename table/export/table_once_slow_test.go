@@ -18,6 +18,8 @@ import (
 
 // The process dies before and after each request, or goes on after that one has failed. The table is new, or gains a
 // column.
+//
+//suite:compat
 func TestAFaultAtAnyRequestLeavesEachOffsetOnceInATable(t *testing.T) {
 	for _, test := range []struct {
 		fault        objectstoretest.Fault

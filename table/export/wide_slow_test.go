@@ -11,6 +11,7 @@ import (
 	"github.com/firnlog/firn/table/typed/typedtest"
 )
 
+//suite:compat
 func TestWideSchemasGetAColumnForEachField(t *testing.T) {
 	const count = 5000
 	declared, value := make([]string, count), fields{}

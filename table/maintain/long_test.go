@@ -14,6 +14,8 @@ import (
 )
 
 // Every commit writes all listed snapshots, so its bytes grow until expiry starts, and not after that.
+//
+//suite:release
 func TestFiveThousandCommitsStayCheap(t *testing.T) {
 	type cost struct{ requests, bytes, withMaintenance int64 }
 	w, costs := newWorld(t, nil), make([]cost, 5000)
@@ -64,6 +66,7 @@ func BenchmarkCommit(b *testing.B) {
 	}
 }
 
+//suite:compat
 func TestExpiryDeletesExactlyTheFilesThatNoSnapshotHas(t *testing.T) {
 	for seed := range uint64(4) {
 		synctest.Test(t, func(t *testing.T) {
