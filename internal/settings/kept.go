@@ -164,7 +164,7 @@ func (r Removal) record(name string) (next Kept, needed bool) {
 		}
 	}
 	if (last.From == FromRestore || last.From == FromRecovery) && slices.ContainsFunc(r.brokers(), lacks(last.Value)) {
-		return Kept{Value: value, From: last.From}, true
+		return Kept{Value: r.statedOr(name, last.Value), From: last.From}, true
 	}
 	// The built-in default cannot disappear, and a dynamic default is deleted only by name.
 	unset, _ := r.valueOf(RemovingBroker{}, name)
@@ -191,6 +191,19 @@ func (r Removal) record(name string) (next Kept, needed bool) {
 		}
 	}
 	return next, next.From != ""
+}
+
+// statedOr returns the value in effect among the brokers that state one, or pin if none does. The built-in default of
+// the others must not be pinned: a broker has it until it publishes its settings, and it cannot disappear.
+func (r Removal) statedOr(name, pin string) string {
+	r.Brokers = slices.DeleteFunc(slices.Clone(r.Brokers), func(broker RemovingBroker) bool {
+		_, stated := r.valueOf(broker, name)
+		return !stated
+	})
+	if len(r.Brokers) == 0 {
+		return pin
+	}
+	return r.value(name)
 }
 
 // KeptOrigin returns the Origin of a broker setting's value, or "" if the value in effect is not a kept one.
