@@ -39,7 +39,7 @@ func rarePaths() []rarePath {
 		{name: earlyElection, logs: "starting an early election"},
 		{name: "a voter was suspended", logs: "suspended this node's participation in the metadata quorum"},
 		{name: "a leader discarded its log for the bucket's", logs: "discarding local log"},
-		{name: "an only replica took the rest of its backup", logs: "log was shorter than the continuous backup"},
+		{name: backupTaken, logs: "log was shorter than the continuous backup"},
 		{name: "a backup was set aside", logs: "set aside records of the backup"},
 		{name: "tiered storage was disabled", logs: "tiered storage was disabled"},
 		{name: "records were downloaded to disable tiered storage", logs: "downloaded the records that were only in"},

@@ -105,6 +105,7 @@ func imagesFrom(all []appliedImage, index uint64) (images []*image.Image, since 
 func (m *model) startOver() {
 	m.newest, m.applied = image.Empty(), nil
 	clear(m.observed)
+	clear(m.shortened)
 	for _, h := range m.histories {
 		h.spec, h.alwaysInSync = &image.Partition{Leader: kafka.NoBroker}, nil
 		h.unflushed, h.uncleanUntil = unflushedCommits{}, time.Time{}

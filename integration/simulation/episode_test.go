@@ -15,6 +15,7 @@ type episode struct {
 	*actor
 	claims    []any
 	permanent bool
+	counted   bool              // in scheduler.ordinary
 	backups   map[string]func() // put back what the fault has destroyed, by the name of the replica's directory
 	// unrepaired returns an error while damage is left that the metadata does not show. It may be nil.
 	unrepaired func() error
@@ -25,6 +26,9 @@ func (e *episode) end() {
 	defer e.faults.mu.Unlock()
 	for _, thing := range e.claims {
 		delete(e.faults.claimed, thing)
+	}
+	if e.counted {
+		e.faults.ordinary--
 	}
 	if !e.permanent {
 		e.faults.transient.Done()
@@ -75,7 +79,9 @@ func (e *episode) soon(holds func() bool) bool {
 }
 
 // maintain claims maintenance, and waits for it if necessary.
-func (e *episode) maintain() bool { return e.soon(func() bool { return e.claim(maintenance) }) }
+func (e *episode) maintain() bool {
+	return slices.Contains(e.claims, any(maintenance)) || e.soon(func() bool { return e.claim(maintenance) })
+}
 
 // target returns one of the nodes without claiming it: often the controller or the leader of a partition.
 func (e *episode) target(among []*node) *node {
@@ -192,7 +198,10 @@ func (e *episode) cutPower(nodes ...*node) {
 
 // dropVolume ends a node whose disks drop what was not flushed. The machine keeps running, and so keeps its boot id.
 func (e *episode) dropVolume(n *node) {
-	e.noteLoss(lostRemounted, n)
+	if len(e.noteLoss(lostRemounted, n)) == 0 {
+		e.halt(machine.LoseNothing, n)
+		return
+	}
 	e.halt(oneOf(e.random, machine.LoseSome, machine.LoseAllUnsynced, machine.LoseAllUnsynced), n)
 	e.network.PowerOn(n.host())
 	n.mu.Lock()

@@ -23,8 +23,11 @@ const (
 // Exemptions returns all exemptions. A checker names one in a call of excuse or suspect, which counts it.
 func Exemptions() []Exemption {
 	return slices.Concat(
-		ofLosses(), ofReplicas(), ofAvailability(), ofTheBucket(), ofRestores(), ofCopies(), ofLinksAndTables())
+		ofLossSeeds(), ofReplicas(), ofAvailability(), ofTheBucket(), ofRestores(), ofCopies(), ofLinksAndTables())
 }
+
+// ofLossSeeds returns the exemptions that fail a strict seed.
+func ofLossSeeds() []Exemption { return slices.Concat(ofLosses(), ofDisasters()) }
 
 // ofLosses starts with the events that permit a loss. The other rows apply only to the offsets and the time of such a
 // loss, or of a disaster.
@@ -47,7 +50,6 @@ func ofLosses() []Exemption {
 		{"lost-transaction", limit, "a loss has taken a record, a marker or the state of a transaction"},
 		{"lost-marker", guarantee, "uploaded records keep the outcome of a marker that was lost"},
 		{"lost-group-state", limit, "a group's offsets or members are outdated after a permitted loss"},
-		{"group-reset", limit, "a group starts below its commit, which was lost, out of range or hidden"},
 		{"capped-offset", guarantee, "a recovery or an undo moves a committed offset back to the end of the log"},
 		{"skipped-after-loss", limit, "a consumer or an export lacks a record that was lost, or reuses a lost offset"},
 		{"lost-acknowledgement", guarantee, "a share group gets a record again whose acknowledgement was lost"},
@@ -63,6 +65,29 @@ func ofLosses() []Exemption {
 		{"hindered-catch-up", guarantee, "an only replica that cannot read its backup serves, and the backup is set aside"},
 		{"set-aside-backup", guarantee, "the bucket keeps the backed-up records that a permitted loss has taken"},
 		{"lost-records-directory", guarantee, "a follower keeps the committed records that it has truncated"},
+		{"lost-before-restore", limit, "the cluster was allowed to lose the record before the disaster"},
+		{"lost-last-upload", limit, "a deleted topic gets the longest wait if all logs for its last upload are lost"},
+		{"erased-offset-reused", guarantee, "a record of a later leader epoch is not the one that was to be erased"},
+		{"exported-again", guarantee, "after a loss in the log, an export keeps its rows and gets all new records"},
+		{"lost-link-copy", limit, "the copy was allowed to lose records"},
+		{"link-source-loss", limit, "the source has lost records, commits or transaction state"},
+		{"link-forced", guarantee, "a promotion with --now loses records and commits, and may tear a transaction"},
+		{"link-sequence-gap", guarantee, "a producer's last batches may be lost with --now, or at the source"},
+	}
+}
+
+// ofDisasters are for a cluster that continues after a restore or a quorum recovery.
+func ofDisasters() []Exemption {
+	return []Exemption{
+		{"moved-by-recovery", guarantee, "a restore or a quorum recovery after a reassignment assigns other replicas"},
+		{"unsure-last-upload", guarantee, "a deleted topic gets the longest wait if a restore interrupts its upload"},
+		{"hidden-by-restore", guarantee, "records that were deleted after the restored checkpoint get the longest wait"},
+		{"unknown-report-time", guarantee, "the report says that it does not know which offsets are lost"},
+		{"pin-after-disaster", limit, "no checkpoint has pins, so a disaster ends them"},
+		{"untraced-object", openDefect, "no restore deletes a topic whose first upload is in no checkpoint"},
+		{"leftover-object", openDefect, "an unlisted object from before a disaster stays as long as its topic"},
+		{"leftover-index", openDefect, "an index from before a disaster may outlive its segment"},
+		{"unknown-leftover", openDefect, "a verification reports an object from before a disaster as unknown"},
 	}
 }
 
@@ -73,6 +98,7 @@ func ofReplicas() []Exemption {
 		{"outdated-high-watermark", limit, "a read that ends in the past can lack keys of a compacted topic"},
 		{"slow-reader", limit, "a reader that is slower than delete.retention.ms may miss a tombstone"},
 		{"forgotten-producer", limit, "a new replica does not know a producer whose records were all removed"},
+		{"group-reset", limit, "a group starts below its commit, which was lost, out of range or hidden"},
 		{"undone-deletion", guarantee, "an undo reverses DeleteRecords"},
 		{"restarted-replica", guarantee, "a replica that may have lost writes is compared with others before it leads"},
 		{"unseen-log-start", unknown, "a leader may have moved a follower's log start offset between two samples"},
@@ -85,7 +111,6 @@ func ofReplicas() []Exemption {
 		{"unanswered-reassignment", limit, "a partition has the target of a request that got no response"},
 		{"rebalanced", guarantee, "automatic rebalancing moves a partition whose reassignment has taken effect"},
 		{"moved-off-failed-disk", guarantee, "a broker whose last log directory fails gives its replicas to others"},
-		{"moved-by-recovery", guarantee, "a restore or a quorum recovery after a reassignment assigns other replicas"},
 	}
 }
 
@@ -116,11 +141,7 @@ func ofTheBucket() []Exemption {
 		{"put-back-late", unknown, "the operator has put an object back after garbage collection had deleted it"},
 		{"held-and-compacted", guarantee, "a held topic is read from a copy that was compacted further"},
 		{"dropped-records", guarantee, "an operator may end the wait of hidden records"},
-		{"unsure-last-upload", guarantee, "a deleted topic gets the longest wait if a restore interrupts its upload"},
-		{"hidden-by-restore", guarantee, "records that were deleted after the restored checkpoint get the longest wait"},
-		{"lost-last-upload", limit, "a deleted topic gets the longest wait if all logs for its last upload are lost"},
 		{"erased-key", limit, "erasing a key's newest value by offset makes an older value current again"},
-		{"erased-offset-reused", guarantee, "a record of a later leader epoch is not the one that was to be erased"},
 		{"erasure-of-deleted-topic", guarantee, "an erasure in a deleted topic waits for an undo or the due time"},
 		{"erasure-of-paused-link", guarantee, "an erasure waits until the link that a restore has paused is resumed"},
 		{"unconfirmed-broker", guarantee, "an erasure covers only the registered brokers, which its receipt lists"},
@@ -128,6 +149,7 @@ func ofTheBucket() []Exemption {
 	}
 }
 
+// ofRestores also apply to the restores of a copy of the bucket, which every seed may try beside its cluster.
 func ofRestores() []Exemption {
 	return []Exemption{
 		{"change-after-checkpoint", limit, "a restore or a recovery loses the metadata changes that no checkpoint has"},
@@ -137,21 +159,14 @@ func ofRestores() []Exemption {
 		{"later-log-start", guarantee, "the restored log starts where its checkpoint or restore point says"},
 		{"uncommitted-compaction", guarantee, "a restore adopts the output of a compaction that was not committed"},
 		{"import-starts-again", openDefect, "an import loses its position if its topic is restored empty"},
-		{"lost-before-restore", limit, "the cluster was allowed to lose the record before the disaster"},
 		{"named-partition", guarantee, "a partition that the report names is not compared with the restore point"},
 		{"recent-fault", guarantee, "a restore may name partitions for a minute after a fault"},
 		{"uncovered-topic", guarantee, "a restore may name a topic that the backup has not always covered"},
 		{"rewound-groups", guarantee, "--rewind-groups moves committed offsets behind the restore point"},
 		{"inexact-transaction", limit, "without an exact restore point, a transaction may be partial"},
 		{"jobs-not-exact", limit, "without an exact restore point, a job may skip input"},
-		{"unknown-report-time", guarantee, "the report says that it does not know which offsets are lost"},
 		{"lost-checkpoint", unknown, "no restore is tried while a fault has left the bucket without a checkpoint"},
 		{"repeated-restore", unknown, "a restore of a killed attempt's cluster is judged by the first dry run"},
-		{"pin-after-disaster", limit, "no checkpoint has pins, so a disaster ends them"},
-		{"untraced-object", openDefect, "no restore deletes a topic whose first upload is in no checkpoint"},
-		{"leftover-object", openDefect, "an unlisted object from before a disaster stays as long as its topic"},
-		{"leftover-index", openDefect, "an index from before a disaster may outlive its segment"},
-		{"unknown-leftover", openDefect, "a verification reports an object from before a disaster as unknown"},
 	}
 }
 
@@ -173,14 +188,9 @@ func ofLinksAndTables() []Exemption {
 	return []Exemption{
 		{"link-gap", guarantee, "a link reports the records that its source has deleted first, and does not hide them"},
 		{"link-gap-differs", openDefect, "after a failover, a replica keeps records that its new leader has skipped"},
-		{"link-source-loss", limit, "the source has lost records, commits or transaction state"},
 		{"link-tombstones", guarantee, "a copy stops if the source may have removed tombstones that it lacks"},
-		{"link-forced", guarantee, "a promotion with --now loses records and commits, and may tear a transaction"},
-		{"link-sequence-gap", guarantee, "a producer's last batches may be lost with --now, or at the source"},
 		{"link-paused", guarantee, "a paused link serves the committed offsets that it has copied last"},
 		{"link-compacted-epoch", limit, "a leader cannot know the epoch of offsets that the source has compacted away"},
-		{"lost-link-copy", limit, "the copy was allowed to lose records"},
-		{"exported-again", guarantee, "after a loss in the log, an export keeps its rows and gets all new records"},
 		{"movable-gap", guarantee, "an undo or a loss has moved the log start offset back below a reported gap"},
 		{"unseen-tombstone", guarantee, "an upsert table lacks a key whose tombstone was sent, but not acknowledged"},
 		{"unfinished-table-erasure", unknown, "an erasure that has failed or met a rollback may have removed the row"},

@@ -19,7 +19,7 @@ func seesaw(e *episode) {
 	if up == nil {
 		return
 	}
-	elects, turnsWithoutBucket := e.random.IntN(6) > 0, oneOf(e.random, 0, 1, 2, 2, 2, 2)
+	elects, turnsWithoutBucket := e.random.IntN(6) > 0 && !e.strict, oneOf(e.random, 0, 1, 2, 2, 2, 2)
 	repair := func() {}
 	if turnsWithoutBucket > 0 {
 		repair = e.breakBucket(nil, objectstoretest.Rule{When: objectstoretest.Always(), Then: objectstoretest.Refuse()})

@@ -13,6 +13,8 @@ import (
 	"github.com/firnlog/firn/tiering/objectstore/objectstoretest"
 )
 
+const backupTaken = "an only replica took the rest of its backup"
+
 // pointPoll is how often this fault reads the newest restore point.
 const pointPoll = 50 * time.Millisecond
 
@@ -20,8 +22,8 @@ const pointPoll = 50 * time.Millisecond
 func unflushedReplica(a *actor) { a.set("firn.log.flush.policy=os", "firn.tier.roll.ms=3600000") }
 
 // shorterOnlyReplica cuts the power of the node with the only replica of a partition that has a backup. Its log must
-// then have the records of the newest restore point, which the ledgers check. Only if another fault has hindered its
-// start may they be set aside instead.
+// then have the records of the newest restore point, and skip the offsets of later ones. The ledgers check both. Only
+// if another fault has hindered its start may those records be set aside instead.
 func shorterOnlyReplica(e *episode) {
 	all := e.placements()
 	at := slices.IndexFunc(all, func(p placement) bool { return p.name.Topic == onlyTopic && len(p.Replicas) == 1 })
@@ -37,6 +39,7 @@ func shorterOnlyReplica(e *episode) {
 	if wanted == nil {
 		return
 	}
+	gaps, taken := e.countGaps(id), e.timesReached(backupTaken)
 	e.crash(oneOf(e.random, machine.LoseSome, machine.LoseAllUnsynced, machine.LoseAllUnsynced), n)
 	e.pause()
 	begun, repair := time.Now(), func() {}
@@ -49,17 +52,31 @@ func shorterOnlyReplica(e *episode) {
 	_ = holdsWithin(10*e.session, n.expectServing)
 	repair()
 	e.awaitReturn(n)
-	if !e.isOnlyReplica(id, n) || e.hasRecordsOf(wanted, n) {
+	if !e.isOnlyReplica(id, n) {
 		return
 	}
 	hindered := slices.ContainsFunc(e.conditions(), func(c condition) bool {
 		own := c.node == n && c.kind == nodeDown
 		return !own && c.kind != clockStepped && (c.until.IsZero() || c.until.After(begun))
 	})
+	if e.hasRecordsOf(wanted, n) {
+		shorter := e.timesReached(backupTaken) > taken
+		time.Sleep(doubtTimeout) // the model may learn of the ceiling later than the node
+		if shorter && e.countGaps(id) == gaps && !e.excuse("hindered-catch-up", hindered) {
+			e.failf("%v has returned shorter than its backup, and reuses the offsets after it", all[at].name)
+		}
+		return
+	}
 	if !e.excuse("hindered-catch-up", hindered) {
 		e.failf("%v has returned without records of its backup, which ended at offset %d", all[at].name, wanted.End)
 	}
 	e.expectSetAside(wanted)
+}
+
+func (e *episode) countGaps(id kafka.TopicIDPartition) int {
+	e.model.mu.Lock()
+	defer e.model.mu.Unlock()
+	return len(e.model.historyByID[id].gaps)
 }
 
 func (e *episode) isOnlyReplica(id kafka.TopicIDPartition, n *node) bool {

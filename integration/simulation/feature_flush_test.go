@@ -2,7 +2,8 @@
 
 package simulation
 
-// flushPolicy replaces the default policy, auto.
-func flushPolicy(a *actor) {
-	a.set(setting("firn.log.flush.policy", oneOf(a.random, "group", "os")))
-}
+// groupFlush has every in-sync replica flush a record before it is committed.
+func groupFlush(a *actor) { a.set("firn.log.flush.policy=group") }
+
+// noFlush has none do so.
+func noFlush(a *actor) { a.set("firn.log.flush.policy=os") }

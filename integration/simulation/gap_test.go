@@ -4,8 +4,8 @@ package simulation
 
 import "slices"
 
-// gap is the offsets that a partition skips after a restore, a lossy undo, a quorum recovery or the loss of a
-// disk. There may be billions.
+// gap is the offsets that a partition skips after a restore, a lossy undo, a quorum recovery, the loss of a
+// disk or the return of an only replica with a shorter log. There may be billions.
 type gap struct {
 	from int64 // the highest end of a log below it so far
 	to   int64
@@ -14,16 +14,28 @@ type gap struct {
 // followCeiling notes the offset that the metadata announces for the next batch, if the guarantees allow a gap.
 func (h *history) followCeiling() {
 	tier := h.spec.Tier
-	if tier == nil || tier.Ceiling == 0 || h.endsGap(tier.Ceiling) || !h.mayHaveGap && !h.awaitsBackup() {
+	if tier == nil || tier.Ceiling == 0 || h.endsGap(tier.Ceiling) {
+		return
+	}
+	shorter := h.mayHaveReturnedShorter()
+	if !h.mayHaveGap && !h.awaitsBackup() && !shorter {
 		return
 	}
 	h.mayHaveGap = true
 	h.gaps = append(h.gaps, gap{from: max(tier.End, h.highestEnd, h.end()), to: tier.Ceiling})
 	for _, l := range h.losses {
+		// Nothing was appended since these losses, so all their offsets are skipped.
+		l.skipsOffsets = l.skipsOffsets || shorter && !h.linked && !l.permitted.Before(h.served)
 		if l.skipsOffsets && l.to == 0 {
 			l.to = tier.Ceiling
 		}
 	}
+}
+
+// mayHaveReturnedShorter reports whether a partition's only replica is on a broker that may have found a log shorter
+// than its backup. That broker raises the ceilings of all its only replicas before they serve.
+func (h *history) mayHaveReturnedShorter() bool {
+	return len(h.spec.Replicas) == 1 && h.model.shortened[h.spec.Replicas[0]]
 }
 
 func (h *history) endsGap(offset int64) bool {

@@ -3,6 +3,7 @@
 package simulation
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"testing"
@@ -31,6 +32,7 @@ type lossHistory struct {
 	elections []epochs.Start           // the first offset at which each leader's log may differ from the one before
 
 	ends       []timedOffset // when the log was last seen not to have passed each offset
+	served     time.Time     // when a replica was last seen on a serving node
 	linked     bool          // so its log has the leader epochs of the source, and follows its truncations
 	mayHaveGap bool
 	gaps       []gap
@@ -76,6 +78,8 @@ type damage struct {
 	durable     int64 // the replica still has the records below this offset
 	brokerEpoch int64
 	left        bool // the replica has left the ISR since
+	// inSync are the replicas that were in the ISR then or have been since. They have got the records that it has lost.
+	inSync []kafka.BrokerID
 }
 
 type lossKind int
@@ -86,44 +90,66 @@ const (
 	lostDisk                      // anything may be gone
 )
 
-// noteLoss tells the model that nodes lose data now. Call it before they crash.
-func (a *actor) noteLoss(kind lossKind, nodes ...*node) {
+// noteLoss tells the model that nodes lose data now. Call it before they crash. It returns those that may: a strict
+// seed leaves out each node whose damage would permit a loss of committed records.
+func (a *actor) noteLoss(kind lossKind, nodes ...*node) (harmed []*node) {
 	a.sampleReplicas()
 	for _, n := range nodes {
-		a.noteDamage(kind, n)
+		if a.noteDamage(kind, n) {
+			harmed = append(harmed, n)
+		}
 	}
+	return harmed
 }
 
-func (a *actor) noteDamage(kind lossKind, n *node) {
-	m, id := &a.model, kafka.BrokerID(n.id)
+func (a *actor) noteDamage(kind lossKind, n *node) bool {
+	m, id := &a.model, n.brokerID()
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for _, h := range m.histories {
-		if !slices.Contains(h.spec.Replicas, id) {
+	held := slices.DeleteFunc(slices.Clone(m.histories), func(h *history) bool {
+		return !slices.Contains(h.spec.Replicas, id) || a.strict && !h.needsLogs()
+	})
+	for _, h := range held {
+		if d := h.damageOf(kind, n); a.strict && d != nil && !h.bears(id, d) {
+			a.tracef("%v keeps its data, which %v needs", n, h.name)
+			return false
+		}
+	}
+	for _, h := range held {
+		d := h.damageOf(kind, n)
+		if d == nil {
 			continue
 		}
-		d := &damage{kind: kind}
-		if kind == lostDisk {
+		if h.damaged[id] = d; kind == lostDisk {
 			delete(h.intact, id)
-		} else {
-			seen := m.observed[n]
-			if seen != nil && flushesBeforeCommit(seen.image, h.id, id) && h.flushed[id] >= h.unflushed.end {
-				continue
-			}
-			d.durable = h.flushed[id]
 		}
-		if earlier := h.damaged[id]; earlier != nil {
-			d.durable = min(d.durable, earlier.durable)
-		}
-		if registered, ok := m.newest.Broker(id); ok {
-			d.brokerEpoch = registered.Epoch
-		}
-		h.damaged[id] = d
 		if from, lost := h.lostEverywhere(id); lost {
 			h.permitLoss("all-copies-damaged", from, h.spec.Epoch)
 			a.tracef("%v may lose the records from offset %d on", h.name, from)
+			m.shortened[id] = m.shortened[id] || kind != lostDisk && len(h.spec.Replicas) == 1
 		}
 	}
+	return true
+}
+
+// damageOf returns what a replica would lose now, or nil if it keeps all committed records.
+func (h *history) damageOf(kind lossKind, n *node) *damage {
+	m, id := h.model, n.brokerID()
+	d := &damage{kind: kind, inSync: slices.Clone(h.spec.ISR)}
+	if kind != lostDisk {
+		seen := m.observed[n]
+		if seen != nil && flushesBeforeCommit(seen.image, h.id, id) && h.flushed[id] >= h.unflushed.end {
+			return nil
+		}
+		d.durable = h.flushed[id]
+	}
+	if earlier := h.damaged[id]; earlier != nil {
+		d.durable = min(d.durable, earlier.durable)
+	}
+	if registered, ok := m.newest.Broker(id); ok {
+		d.brokerEpoch = registered.Epoch
+	}
+	return d
 }
 
 // flushesBeforeCommit reports whether the flush policy has a replica keep all committed records in a power loss.
@@ -176,8 +202,16 @@ func (h *history) isRemounted(id kafka.BrokerID) bool {
 	return h.damaged[id] != nil && h.damaged[id].kind == lostRemounted
 }
 
-// followComparison notices an election between two restarted replicas that may both lack records: the volume of the one
-// that has missed no commit was remounted, and the other one has lost writes, too, or had just left the ISR.
+// mayBothLack reports whether a replica that has missed no commit was remounted, and one of some others may lack what
+// it has lost: that one has lost writes too, or had just left the ISR.
+func (h *history) mayBothLack(spec *image.Partition, id kafka.BrokerID, others []kafka.BrokerID) bool {
+	return spec.CountsOn(id) && h.isRemounted(id) && slices.ContainsFunc(others, func(other kafka.BrokerID) bool {
+		behind := !spec.CountsOn(other) && !slices.Contains(h.damaged[id].inSync, other)
+		return other != id && (h.damaged[other] != nil || behind)
+	})
+}
+
+// followComparison notices an election between two restarted replicas that may both lack records.
 func (h *history) followComparison(before *image.Partition) {
 	short := slices.DeleteFunc(slices.Clone(before.Restarted), func(id kafka.BrokerID) bool {
 		return h.damaged[id] == nil && before.CountsOn(id)
@@ -186,7 +220,7 @@ func (h *history) followComparison(before *image.Partition) {
 		return
 	}
 	for _, id := range short {
-		if before.CountsOn(id) && h.isRemounted(id) {
+		if h.mayBothLack(before, id, short) {
 			h.permitLoss("remounted-volume", h.damaged[id].durable, h.spec.Epoch-1)
 		}
 	}
@@ -213,6 +247,9 @@ func (h *history) followRemoval(before *image.Partition) {
 
 // permitLoss never permits the loss of records that a leader has uploaded.
 func (h *history) permitLoss(exemption string, from int64, epoch kafka.LeaderEpoch) {
+	if h.model.refuse != nil {
+		h.model.refuse(fmt.Sprintf("%s lets %v lose records: %+v", exemption, h.name, *h.spec))
+	}
 	h.model.excuse(exemption, true)
 	if tier := h.spec.Tier; tier != nil {
 		from = max(from, tier.End-h.converted)
@@ -283,6 +320,7 @@ func (h *history) followLeadership(before *image.Partition) {
 			}
 		}
 		d.left = d.left || !inSync
+		d.inSync = slices.Compact(slices.Sorted(slices.Values(slices.Concat(d.inSync, spec.ISR))))
 		// A leader can add a follower again that has lost power since its last fetch. Only a restart repairs that one.
 		repaired := d.left && d.kind == lostDisk || ok && registered.Epoch != d.brokerEpoch
 		if inSync && spec.Leader != kafka.NoBroker && repaired {
@@ -307,7 +345,7 @@ func (h *history) sampleLeadership(replicas map[kafka.BrokerID]broker.Replica, s
 	}
 	for id, r := range replicas {
 		if r.Err == nil {
-			h.flushed[id] = r.Flushed
+			h.flushed[id], h.served = r.Flushed, time.Now()
 		}
 		if r.Leader == id {
 			oldest = min(oldest, r.LeaderEpoch)

@@ -21,10 +21,12 @@ import (
 // has the offsets that those faults have taken.
 type model struct {
 	// variations are the topic settings that features draw. They are registered while configuring.
-	variations []variation
-	changed    chan struct{} // has room for one: there is a newer image
-	exemptions []Exemption
-	excused    []atomic.Int64 // how often each of them has applied
+	variations  []variation
+	changed     chan struct{} // has room for one: there is a newer image
+	exemptions  []Exemption
+	ofLossSeeds []Exemption       // those among them that a strict seed must not need
+	excused     []atomic.Int64    // how often each of them has applied
+	refuse      func(what string) // fails the run at a loss; nil unless the seed is strict
 
 	mu            sync.Mutex // guards the fields below, and all histories, writes and transactions
 	newest        *image.Image
@@ -36,6 +38,7 @@ type model struct {
 	ahead, behind time.Duration // the largest errors of any clock so far
 	doubts        []doubt
 	erasures      []*erasure
+	shortened     map[kafka.BrokerID]bool // the brokers on which an only replica was allowed to lose unflushed records
 }
 
 // observedNode is the last known state of a node's process.
@@ -95,6 +98,10 @@ func followCluster(a *actor) {
 	m := &a.model
 	m.changed, m.newest = make(chan struct{}, 1), image.Empty()
 	m.observed, m.historyByID = map[*node]*observedNode{}, map[kafka.TopicIDPartition]*history{}
+	m.shortened = map[kafka.BrokerID]bool{}
+	if a.strict {
+		m.refuse = func(what string) { a.failf("the seed is strict, but %s", what) }
+	}
 	a.equip = append(a.equip, func(n *node, _ *firn.Dependencies) {
 		_, p := n.current()
 		a.behind.Go(func() {
@@ -230,10 +237,15 @@ func (m *model) noteStopping(n *node, seen *observedNode, led map[*history][]kaf
 // excuse returns applies, and counts it under a row of Exemptions. Call it last in a condition, so that it counts only
 // what would otherwise fail. It takes no lock.
 func (m *model) excuse(exemption string, applies bool) bool {
-	if applies {
-		m.excused[slices.IndexFunc(m.exemptions, func(e Exemption) bool { return e.Name == exemption })].Add(1)
+	if !applies {
+		return false
 	}
-	return applies
+	at := slices.IndexFunc(m.exemptions, func(e Exemption) bool { return e.Name == exemption })
+	if m.refuse != nil && slices.Contains(m.ofLossSeeds, m.exemptions[at]) {
+		m.refuse("it needs the exemption " + exemption)
+	}
+	m.excused[at].Add(1)
+	return true
 }
 
 func (s *simulation) excuse(exemption string, applies bool) bool {

@@ -102,6 +102,9 @@ func (r *reassigner) drain(a *actor, all []placement, drained kafka.BrokerID, ot
 
 // reassign sends one request, which without a target is a cancellation. It reports whether that was accepted.
 func (r *reassigner) reassign(a *actor, p placement, target []kafka.BrokerID) bool {
+	if a.isClaimed(onlyFault) { // it could leave the damaged replica as the last one
+		return false
+	}
 	wanted := kmsg.AlterPartitionAssignmentsRequestTopicPartition{Partition: p.name.Partition}
 	for _, id := range target {
 		wanted.Replicas = append(wanted.Replicas, int32(id))

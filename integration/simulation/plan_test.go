@@ -3,6 +3,7 @@
 package simulation
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"fmt"
 	"math/rand/v2"
@@ -16,6 +17,8 @@ type part struct {
 	name string // unique among all parts
 	// chance is the share of seeds that draw the part. Leaving parts out makes the others run deeper.
 	chance float64
+	// lossChance replaces chance in a loss seed, for a part that leads to losses. 0 keeps it.
+	lossChance float64
 	// needs names parts of earlier rows or tables without which this one is left out.
 	needs []string
 	// excludes names parts of later rows or tables that are left out with this one.
@@ -27,6 +30,8 @@ type part struct {
 	early bool
 	// alone marks a fault that strikes once before the storm, because its check needs a calm cluster.
 	alone bool
+	// overlap says which other faults may be in force together with this one in a strict seed.
+	overlap overlap
 	// begin runs before the nodes start. It changes settings, and registers what the part does later.
 	begin func(a *actor)
 	// strike takes the place of begin in a fault. It runs once for each episode.
@@ -67,7 +72,11 @@ func (p plan) draw(all []part) (drawn []part) {
 		}
 	}
 	for _, next := range all {
-		lucky := !p.minimal && p.random("draw", next.name).Float64() < next.chance &&
+		chance := next.chance
+		if has["losses"] {
+			chance = cmp.Or(next.lossChance, chance)
+		}
+		lucky := !p.minimal && p.random("draw", next.name).Float64() < chance &&
 			!slices.ContainsFunc(next.excludes, func(name string) bool { return slices.Contains(with, name) })
 		wanted := lucky || next.chance == 1 || slices.Contains(with, next.name)
 		possible := !slices.ContainsFunc(next.needs, func(name string) bool { return !has[name] }) &&

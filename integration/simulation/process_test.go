@@ -7,6 +7,7 @@ import (
 	"errors"
 	"log/slog"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -215,11 +216,18 @@ func (s *simulation) stopAll(a *actor) {
 }
 
 // crash ends nodes at one instant, and leaves their disks as a kill or a power loss does. A node may be down already.
+// A strict seed only kills those whose power loss would permit a loss of committed records.
 func (a *actor) crash(what machine.Loss, nodes ...*node) {
-	if what != machine.LoseNothing {
-		a.noteLoss(lostUnflushed, nodes...)
+	if what == machine.LoseNothing {
+		a.halt(what, nodes...)
+		return
 	}
-	a.halt(what, nodes...)
+	harmed := a.noteLoss(lostUnflushed, nodes...)
+	a.halt(what, harmed...)
+	if len(harmed) < len(nodes) {
+		a.halt(machine.LoseNothing,
+			slices.DeleteFunc(slices.Clone(nodes), func(n *node) bool { return slices.Contains(harmed, n) })...)
+	}
 }
 
 // halt is crash without telling the model.

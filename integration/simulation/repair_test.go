@@ -24,8 +24,13 @@ func (e *episode) destroy(among []*node, harm func(n *node)) {
 		return
 	}
 	begun, before := time.Now(), e.newestImage()
+	if len(e.noteLoss(lostDisk, n)) == 0 {
+		return
+	}
 	defer e.afflict(diskFailed, n, nil)()
-	e.noteLoss(lostDisk, n)
+	if e.strict {
+		defer e.noteRepair(n) // also of the replicas that harm has spared
+	}
 	harm(n)
 	e.awaitReturn(n)
 	// An operator must act where the lost replica was the only one, or a reassignment or fault may have made it that.
@@ -42,12 +47,14 @@ func (e *episode) destroy(among []*node, harm func(n *node)) {
 }
 
 // repair waits until all replicas are in sync, and the node is registered. In a calm cluster, partitions that may need
-// an operator get an unclean election if they have no leader, and their files back if the leader lacks them.
+// an operator get their files back if the leader lacks them, and in a loss seed an unclean election if they have none.
 func (e *episode) repair(n *node, mayNeedOperator func(placement) bool) {
 	e.persistDespite(n, "the lost replicas are repaired", func() error {
 		since, calm := e.calmExceptFor(n)
 		if calm && time.Since(since) > 3*e.session {
-			e.electUnclean(mayNeedOperator)
+			if !e.strict {
+				e.electUnclean(mayNeedOperator)
+			}
 			e.putBack(n, mayNeedOperator)
 		}
 		if e.unrepaired != nil {

@@ -38,6 +38,7 @@ type scheduler struct {
 
 	mu         sync.Mutex // guards the fields below
 	claimed    map[any]bool
+	ordinary   int      // episodes of such faults that have begun and not ended, in a strict seed
 	outcasts   []*node  // nodes with a permanent fault
 	lasting    []string // the names of the permanent faults
 	quietUntil time.Time
@@ -72,7 +73,7 @@ func (s *simulation) strike(faults []part, length time.Duration) {
 	for _, p := range faults {
 		a := s.actor(p.name)
 		episodes := oneOf(a.random, 1, 1, 2, 3)
-		if s.defaultTimers { // each takes several times as long
+		if s.defaultTimers || s.strict && p.overlap == destroying { // each takes long, or makes the others wait
 			episodes = 1
 		}
 		for range episodes {
@@ -99,7 +100,9 @@ func (s *simulation) schedule(p part, a *actor, delay, interval time.Duration) {
 		defer e.end()
 		time.Sleep(delay)
 		e.awaitTurn(interval)
-		p.strike(e)
+		if e.admit(p.overlap) {
+			p.strike(e)
+		}
 	})
 }
 

@@ -42,6 +42,7 @@ func (p phase) String() string {
 type simulation struct {
 	plan    plan
 	parts   []part
+	strict  bool // no fault may lose a committed record
 	trace   *trace
 	exit    func(Result) // ends the process after a failure
 	network *network.Memory
@@ -89,7 +90,8 @@ func newSimulation(p plan, trace *trace) *simulation {
 		plan: p, parts: p.draw(allParts()), trace: trace, network: network.NewMemory(), bucket: objectstore.NewMemory(),
 		session: time.Second, reached: map[string]int{},
 	}
-	s.model.exemptions = Exemptions()
+	s.strict = !s.has("losses")
+	s.model.exemptions, s.model.ofLossSeeds = Exemptions(), ofLossSeeds()
 	s.model.excused = make([]atomic.Int64, len(s.model.exemptions))
 	s.faults.healed, s.past.changed = make(chan struct{}), make(chan struct{})
 	for i := range s.begun {
@@ -108,7 +110,8 @@ func (s *simulation) run() {
 	a := s.actor("simulation")
 	ended, end := context.WithCancel(context.Background())
 	s.ended = ended
-	a.tracef("seed %d draws %v", s.plan.seed, s.result(nil).Parts)
+	drawn := s.result(nil)
+	a.tracef("seed %d is a %s seed, and draws %v", drawn.Seed, drawn.Kind, drawn.Parts)
 	close(s.begun[configuring])
 	for _, p := range s.parts {
 		if p.begin != nil {
@@ -180,12 +183,21 @@ func (s *simulation) reach(path string, times int) {
 	s.reached[path] += times
 }
 
+func (s *simulation) timesReached(path string) int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.reached[path]
+}
+
 func (s *simulation) result(failure *Failure) Result {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	result := Result{
 		Seed: s.plan.seed, Failure: failure, Reached: maps.Clone(s.reached), Hash: s.trace.sum(), FakeTime: s.trace.elapsed(),
-		Excused: map[string]int{},
+		Excused: map[string]int{}, Kind: Loss,
+	}
+	if s.strict {
+		result.Kind = Strict
 	}
 	for i, e := range s.model.exemptions {
 		if times := s.model.excused[i].Load(); times > 0 {

@@ -42,7 +42,11 @@ func undoTopics(a *actor) {
 		defer admin.Close()
 		defer client.Close()
 		for number := 0; !a.over(); number++ {
-			t, err := a.tryCreateTopic(admin, fmt.Sprint(undonePrefix, number), 1, oneOf[int16](a.random, 1, 2, 3, 3), []string{
+			replicas := oneOf[int16](a.random, 1, 2, 3, 3)
+			if a.strict && slices.ContainsFunc(a.parts, func(p part) bool { return p.overlap == destroying }) {
+				replicas = max(replicas, 2) // an only replica could be assigned to the lost disk
+			}
+			t, err := a.tryCreateTopic(admin, fmt.Sprint(undonePrefix, number), 1, replicas, []string{
 				"retention.ms=-1", "remote.storage.enable=true", setting(settings.UndoMs, longestWait.Milliseconds()),
 				setting("internal.segment.bytes", oneOf(a.random, 1000, 100_000)),
 			})
@@ -211,7 +215,7 @@ func (u *undoer) undo() error {
 		}
 		return nil
 	})
-	if listed == nil {
+	if listed == nil || u.strict && listed.State != view.UndoComplete { // an undo would permit a loss
 		return err
 	}
 	u.tracef("%s is listed as %+v", name, *listed)

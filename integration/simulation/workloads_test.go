@@ -37,14 +37,14 @@ func workloads() []part {
 		{name: "idle-partitions", chance: 0.4, begin: idlePartitions},
 		{name: "temporary-topics", chance: 0.2, begin: temporaryTopics},
 		{name: "recreated-topic", chance: 0.2, begin: recreatedTopic},
-		{name: "undo-topics", chance: 0.35, needs: []string{"tiered-storage"}, begin: undoTopics},
+		{name: "undo-topics", chance: 0.35, lossChance: 0.5, needs: []string{"tiered-storage"}, begin: undoTopics},
 		{name: "erasure", chance: 0.3, needs: []string{"tiered-storage"}, begin: eraseRecords},
 		{name: "access-rules", chance: 0.25, begin: accessRules},
 		{name: "schemas", chance: 0.2, begin: schemaRegistry},
-		{name: "link", chance: 0.25, begin: clusterLink},
+		{name: "link", chance: 0.25, lossChance: 0.45, begin: clusterLink},
 		{name: "link-keep", chance: 0.2, needs: []string{"link", "tiered-storage"}, begin: func(*actor) {}}, // see migration
-		{name: "link-loss", chance: 0.25, needs: []string{"link"}, begin: func(*actor) {}},
-		{name: "link-now", chance: 0.35, needs: []string{"link"}, begin: func(*actor) {}},
+		{name: "link-loss", chance: 0.4, needs: []string{"losses", "link"}, begin: func(*actor) {}},
+		{name: "link-now", chance: 0.8, needs: []string{"losses", "link"}, begin: func(*actor) {}},
 		{name: "link-standby", chance: 0.2, needs: []string{"link"}, begin: func(*actor) {}},
 	}
 }

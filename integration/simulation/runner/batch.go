@@ -12,6 +12,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/firnlog/firn/integration/simulation"
 )
 
 // batch runs seeds and reports on them.
@@ -63,6 +65,8 @@ func (b batch) job(seed uint64) job {
 type summary struct {
 	seeds, replayed int
 	cpu, fakeTime   time.Duration
+	seedsOf         map[simulation.Kind]int
+	cpuOf           map[simulation.Kind]time.Duration
 	slowest         outcome
 	failed          []outcome
 	reached         map[string]int
@@ -74,6 +78,7 @@ type summary struct {
 
 func (b batch) run() error {
 	sum := summary{
+		seedsOf: map[simulation.Kind]int{}, cpuOf: map[simulation.Kind]time.Duration{},
 		reached: map[string]int{}, reachedSeeds: map[string]int{},
 		excused: map[string]int{}, excusedSeeds: map[string]int{}, coverage: coverage{},
 	}
@@ -98,6 +103,11 @@ func (b batch) run() error {
 	fmt.Fprintf(b.out, "%d of %d seeds pass, and %d were replayed. A seed takes %.1f s of CPU for %v of fake time on "+
 		"average; seed %d took %.1f s.\n", sum.seeds-len(sum.failed), sum.seeds, sum.replayed, (sum.cpu / count).Seconds(),
 		(sum.fakeTime / count).Round(time.Second), sum.slowest.Seed, sum.slowest.cpu.Seconds())
+	for _, kind := range []simulation.Kind{simulation.Strict, simulation.Loss} {
+		if seeds := sum.seedsOf[kind]; seeds > 0 {
+			fmt.Fprintf(b.out, "%6d %-6s %.1f s of CPU on average\n", seeds, kind, sum.cpuOf[kind].Seconds()/float64(seeds))
+		}
+	}
 	problems := []error{b.reportReach(sum.reached, sum.reachedSeeds)}
 	if b.cover {
 		problems = append(problems, sum.coverage.report(b.out), sum.coverage.write(filepath.Join(b.directory, "coverage")))
@@ -111,6 +121,8 @@ func (b batch) run() error {
 func (s *summary) add(found outcome) {
 	s.seeds++
 	s.cpu += found.cpu
+	s.seedsOf[found.Kind]++
+	s.cpuOf[found.Kind] += found.cpu
 	s.fakeTime += found.FakeTime
 	if found.cpu >= s.slowest.cpu {
 		s.slowest = found
@@ -147,8 +159,8 @@ func (b batch) reportFailure(j job, found outcome) {
 	if found.Failure.Check == diverged {
 		command += " REPLAY=1"
 	}
-	fmt.Fprintf(b.out, "seed %d fails in %s: %s\n  output: %s\n  replay: %s\n",
-		j.seed, found.Failure.Check, found.Failure.Message, file, command)
+	fmt.Fprintf(b.out, "seed %d fails in %s: %s\n  kind:   %s\n  output: %s\n  replay: %s\n",
+		j.seed, found.Failure.Check, found.Failure.Message, found.Kind, file, command)
 }
 
 // command is what runs a job again.

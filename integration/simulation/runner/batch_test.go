@@ -65,6 +65,18 @@ func TestAFailingSeedPrintsItsReplayCommand(t *testing.T) {
 		"3 of 4 seeds pass", "3.0 s of CPU", "error: failing seeds: 7 (ledgers)")
 }
 
+func TestTheSummaryAndAFailureNameTheKindsOfSeeds(t *testing.T) {
+	output := runWith(t, "-seeds 3 -reduce 0", func(j job) outcome {
+		found := outcome{Result: simulation.Result{Kind: simulation.Strict}, cpu: 4 * time.Second}
+		if j.seed == 1 {
+			found = failsIn("ledgers")
+			found.Kind, found.cpu = simulation.Loss, 9*time.Second
+		}
+		return found
+	})
+	expect(t, strings.Join(strings.Fields(output), " "), "kind: loss", "2 strict 4.0 s", "1 loss 9.0 s")
+}
+
 func TestABatchEndsWithItsBudgetOrItsFailures(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		output := runWith(t, "-for 1m -jobs 2 -replay 0", func(job) outcome {

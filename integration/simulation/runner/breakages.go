@@ -45,7 +45,7 @@ func breakages() map[string]breakage {
 		},
 		"journal-outlives-truncation": {
 			"own-words", "failed to open log", "writers,acks-1,kill,cut-off-leader,isolation,all-crash",
-			"flush-policy,tiered-storage,default-timers,link,disasters",
+			"group-flush,no-flush,tiered-storage,default-timers,link,disasters",
 		},
 		"compaction-forgets-producer": {
 			"replicas-agree", "has the producer state", "compaction,transactions", "",
