@@ -30,8 +30,7 @@ func bucketInOrder(a *actor) {
 	a.on(checking, func(a *actor) {
 		a.within(retryTimeout, "all sealed segments are in the bucket", a.uploadsDone)
 		for _, finding := range a.verifyBucket(a.bucket, verify.Tails).Findings {
-			if finding.Kind != verify.Unknown ||
-				!a.excuse("unknown-leftover", a.isLeftover(finding.Key)) && !a.putBackLate(finding.Key) {
+			if finding.Kind != verify.Unknown || !a.excuse("unknown-leftover", a.isLeftover(finding.Key)) {
 				a.failf("the verification of the bucket has found %+v", finding)
 			}
 		}
@@ -180,6 +179,5 @@ func (s *simulation) isUntraced(key string) bool {
 func (a *actor) mayLeak(name string) bool {
 	key, _ := segment.ParseKey(name)
 	_, live := a.newestImage().TopicInfoByID(key.Partition.ID)
-	return a.excuse("leftover-object", live && a.isLeftover(name)) || a.excuse("untraced-object", a.isUntraced(name)) ||
-		a.putBackLate(name)
+	return a.excuse("leftover-object", live && a.isLeftover(name)) || a.excuse("untraced-object", a.isUntraced(name))
 }

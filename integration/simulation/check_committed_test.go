@@ -77,12 +77,16 @@ func (c *committedRange) learn(a *actor, p sampled) {
 		if at := slices.Index(c.unseen, r.broker()); at >= 0 {
 			c.unseen = slices.Delete(c.unseen, at, at+1)
 			// With tiered storage, the log start offset is in the metadata.
-			if former := min(r.LogStart, c.formerStart); a.excuse("unseen-log-start", p.Tier == nil && former > c.start) {
+			if former := min(r.LogStart, c.formerStart); p.Tier == nil && former > c.start {
+				a.expectRemovable(p, r, former)
 				c.start = former
 			}
 		}
 		leads, at := r.Leader == r.broker(), slices.Index(c.unconfirmed, r.broker())
-		if r.LogStart > c.start && (leads || a.excuse("unseen-log-start", !watched || misled || at >= 0)) {
+		if r.LogStart > c.start && (leads || !watched || misled || at >= 0) {
+			if !leads {
+				a.expectRemovable(p, r, r.LogStart)
+			}
 			c.start = r.LogStart
 		}
 		if at >= 0 && !leads && r.broker() != p.Leader {
@@ -101,6 +105,18 @@ func (c *committedRange) learn(a *actor, p sampled) {
 	c.current = current
 	if led {
 		c.sampled = time.Now()
+	}
+}
+
+// expectRemovable judges a follower's log start offset that no leader was seen to have: the settings or DeleteRecords
+// must have allowed the removal of every record below it, at least before an undo or a disaster.
+func (a *actor) expectRemovable(p sampled, r seenReplica, start int64) {
+	a.model.mu.Lock()
+	h := a.model.historyByID[p.id]
+	allowed := h == nil || start <= h.mostRemovable()
+	a.model.mu.Unlock()
+	if !allowed {
+		(&partition{history: h}).judgeLogStart(a, start, "on "+r.on.host())
 	}
 }
 

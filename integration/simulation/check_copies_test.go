@@ -45,6 +45,7 @@ type trial struct {
 	offset int64
 	files  []*segmentFile
 	object string // the key, if it is damaged
+	noCopy bool   // no copy is to be left
 }
 
 func (a *actor) runTrial(name string, tiered bool, run func(*trial)) {
@@ -111,6 +112,7 @@ func (t *trial) loseObjectBeforeRetention() {
 func (t *trial) isLocal(r seenReplica) bool { return r.LocalStart <= t.offset }
 
 func (t *trial) keepNothing() {
+	t.noCopy = true
 	t.damageRemote(truncated, removed)
 	t.damageReplicas(0)
 	client := t.rawClient()
@@ -120,11 +122,15 @@ func (t *trial) keepNothing() {
 		t.readAround()
 		read, err := client.scan(t.actor, t.p, false)
 		t.p.judge(t.actor, read)
-		if t.excuse("read-without-copy", err == nil) {
-			t.p.compare(t.actor, read)
-			return nil
+		if err != nil {
+			return t.healthNamesOffset()
 		}
-		return t.healthNamesOffset()
+		// A merge or packing that has read the object before its damage leaves an intact copy.
+		if _, listed := t.remoteSegments(t.p)[t.object]; listed || !t.tiered {
+			t.failf("offset %d of %v is served, although it has no intact copy", t.offset, t.p)
+		}
+		t.p.compare(t.actor, read)
+		return nil
 	})
 }
 
@@ -167,7 +173,7 @@ func (t *trial) damageReplicas(spared int) {
 	for i, r := range replicas {
 		segments := r.Segments()
 		at := slices.IndexFunc(segments, func(s storage.SegmentInfo) bool { return s.EndOffset > t.offset })
-		f := &segmentFile{on: r.on, partition: t.p, segment: segments[at], suffix: logSuffix}
+		f := &segmentFile{on: r.on, partition: t.p, segment: segments[at], suffix: logSuffix, emptied: t.noCopy}
 		if i < spared {
 			f.suffix = drawIndexSuffix(t.random)
 		}

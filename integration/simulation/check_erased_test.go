@@ -140,15 +140,31 @@ func (e erasure) expectSpared(a *actor, where string, partition int32, offset in
 
 func (e erasure) search(a *actor, where string, partition int32, data []byte) {
 	var records record.Iterator
+	id := kafka.TopicIDPartition{ID: e.topic, Partition: partition}
 	for batch, rest, err := record.Next(data); err == nil; batch, rest, err = record.Next(rest) {
-		if batch.IsControl() || a.excuse("corrupt-batch-not-searched", batch.VerifyCRC() != nil) {
+		if batch.IsControl() {
 			continue
 		}
+		intact := batch.VerifyCRC() == nil
 		for _ = records.Reset(batch); records.Next(); {
-			r := records.Record()
-			e.expectSpared(a, where, partition, records.Offset(), batch.LeaderEpoch(), r.Key, r.Value)
+			// Damage can make another record look like an erased one.
+			if r := records.Record(); intact || a.isUnaltered(id, records.Offset(), r.Key, r.Value) {
+				e.expectSpared(a, where, partition, records.Offset(), batch.LeaderEpoch(), r.Key, r.Value)
+			}
 		}
 	}
+}
+
+// isUnaltered reports whether the ledger has a record at an offset.
+func (s *simulation) isUnaltered(id kafka.TopicIDPartition, offset int64, key, value []byte) bool {
+	s.model.mu.Lock()
+	defer s.model.mu.Unlock()
+	h := s.model.historyByID[id]
+	if h == nil {
+		return false
+	}
+	f := h.factAt(offset)
+	return f != nil && f.key == string(key) && f.value == string(value)
 }
 
 func (e erasure) searchEverywhere(a *actor) {
@@ -187,30 +203,45 @@ func (e erasure) searchDirectory(a *actor, n *node, files vfs.FS, dir string) {
 }
 
 func (e erasure) searchBucket(a *actor, bucket *objectstore.Memory) {
-	codec := segment.NewCodec(nil)
-	for name, object := range bucket.AllVersions() {
+	for name := range bucket.AllVersions() {
 		if name == e.stored.KeyList {
 			a.failf("the erasure is done, but %s is left", name)
 		}
-		if strings.Contains(name, "/backup/records/") {
+	}
+	a.eachStored(bucket, e.topic, func(name string, partition int32, batches []byte) {
+		e.search(a, name, partition, batches)
+		if isBackupObject(name) {
+			a.reach(backupSearched, 1)
+		}
+	})
+}
+
+func isBackupObject(name string) bool { return strings.Contains(name, "/backup/records/") }
+
+// eachStored visits the batches of a topic in all versions of a bucket's segments and backup objects.
+func (a *actor) eachStored(bucket *objectstore.Memory, topic kafka.TopicID,
+	visit func(name string, partition int32, batches []byte),
+) {
+	codec := segment.NewCodec(nil)
+	for name, object := range bucket.AllVersions() {
+		if isBackupObject(name) {
 			unpacked, err := continuous.Inspect(a.ended, object)
 			a.must("unpack "+name, err)
 			for i, part := range unpacked.Parts {
-				if part.Partition.ID == e.topic {
-					e.search(a, name, part.Partition.Partition, unpacked.Data[i])
-					a.reach(backupSearched, 1)
+				if part.Partition.ID == topic {
+					visit(name, part.Partition.Partition, unpacked.Data[i])
 				}
 			}
 		}
 		key, err := segment.ParseKey(name)
-		if err != nil || key.Kind != segment.KindSegment || key.Partition.ID != e.topic {
+		if err != nil || key.Kind != segment.KindSegment || key.Partition.ID != topic {
 			continue
 		}
 		tail, err := segment.Verify(context.Background(), bytes.NewReader(object), int64(len(object)))
 		a.must("verify "+name, err)
 		data, err := io.ReadAll(io.NewSectionReader(codec.Data(context.Background(), bytes.NewReader(object), tail), 0, tail.DataBytes))
 		a.must("unpack "+name, err)
-		e.search(a, name, key.Partition.Partition, data)
+		visit(name, key.Partition.Partition, data)
 	}
 }
 

@@ -50,7 +50,7 @@ func hiddenRecords(a *actor) {
 			}
 			wait := a.observer.undoLimitsOf(c.id.ID).waitSince(*elected.of(c.placed), a.undoLimit, grace)
 			judgeRemoval(a, before.Tier, c, wait)
-			judgeDueTimes(a, before.Tier, c, wait)
+			judgeDueTimes(a, *before, c, wait)
 		}
 		*before = c
 	})
@@ -88,11 +88,14 @@ func judgeRemoval(a *actor, before *image.TierState, c change, wait possibleWait
 }
 
 // judgeDueTimes checks the wait of newly hidden records, and that only a drop makes others due earlier.
-func judgeDueTimes(a *actor, before *image.TierState, c change, wait possibleWait) {
+func judgeDueTimes(a *actor, previous, c change, wait possibleWait) {
+	before, earliestMs := previous.Tier, c.elapsedMs
+	if c.loaded { // the command came at some time since the previous change
+		earliestMs = previous.elapsedMs
+	}
 	for _, now := range c.Tier.Undo.Ranges() {
-		leftMs := now.DueMs - c.elapsedMs
-		if added := now.End > before.VisibleStart(); leftMs > wait.maxMs ||
-			added && leftMs < wait.minMs && !a.excuse("outdated-sample", c.loaded) {
+		if added := now.End > before.VisibleStart(); now.DueMs-c.elapsedMs > wait.maxMs ||
+			added && now.DueMs-earliestMs < wait.minMs {
 			a.failf("%v hides %v at %d ms, but its wait is within %+v", c.placed, c.Tier.Undo.Ranges(), c.elapsedMs, wait)
 		}
 		earlier := before.Undo.Ranges()

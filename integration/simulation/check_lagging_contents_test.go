@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/firnlog/firn"
+	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/internal/epochs"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/settings"
@@ -107,16 +108,13 @@ func (c *laggingCopy) logOf(a *actor, t firn.RestoredTopic, p firn.RestoredParti
 	if !t.Tiered {
 		return nil
 	}
-	for id, known := range c.known.logs {
+	for id := range c.known.logs {
 		if id.ID.String() != t.ID || id.Partition != p.Partition {
 			continue
 		}
 		a.model.mu.Lock()
 		defer a.model.mu.Unlock()
 		h := a.model.historyByID[id]
-		if h == nil { // a later disaster has given the topic another id, and its ledger with it
-			h = a.model.newHistory(known.name.Topic, id)
-		}
 		l := &copiedLog{RestoredPartition: p}
 		l.partition = &partition{&topic{name: t.Name, id: kadm.TopicID(id.ID)}, p.Partition, h}
 		for word := range strings.FieldsSeq(strings.Join(p.Damaged, " ")) {
@@ -204,12 +202,45 @@ func (c *laggingCopy) judgeLog(a *actor, l *copiedLog) {
 			stored[r.Offset] = r
 		}
 		c.expectErased(a, l, read)
-		if !a.excuse("copy-without-ledger", !judged) {
+		if judged {
 			l.judge(a, c.withoutAddedMarkers(l, read))
 		}
 	}
+	if !judged {
+		c.expectArchived(a, l, ranges, stored)
+	}
 	if !c.lostShards(a) {
 		c.expectListed(a, l, ranges[0].start, stored)
+	}
+}
+
+// expectArchived is for a partition without a complete ledger. Its ranges must have the records that the original has
+// written to its bucket at those offsets, and no others.
+func (c *laggingCopy) expectArchived(a *actor, l *copiedLog, ranges []contents, stored map[int64]*kgo.Record) {
+	archived := map[int64][]content{}
+	var records record.Iterator
+	a.eachStored(c.archive, l.id.ID, func(name string, partition int32, batches []byte) {
+		for batch, rest, err := record.Next(batches); err == nil && partition == l.number; batch, rest, err = record.Next(rest) {
+			for _ = records.Reset(batch); !batch.IsControl() && records.Next(); {
+				r := records.Record()
+				archived[records.Offset()] = append(archived[records.Offset()], content{key: string(r.Key), value: string(r.Value)})
+			}
+			a.must("decode "+name, records.Err())
+		}
+	})
+	offsets := slices.Sorted(maps.Keys(archived))
+	for _, read := range ranges {
+		for _, r := range dataIn(read) {
+			if !slices.Contains(archived[r.Offset], content{key: string(r.Key), value: string(r.Value)}) {
+				a.failf("the restored node has %v at offset %d of %v, which the bucket never had", contentOf(r), r.Offset, l.partition)
+			}
+		}
+		for _, offset := range offsets {
+			if read.start <= offset && offset < read.end && stored[offset] == nil && !a.hasHoles(l.id.ID) &&
+				!a.excuse("lost-before-restore", a.mayHaveLost(l.id)) {
+				a.failf("the bucket had offset %d of %v, and the restored node lacks it", offset, l.partition)
+			}
+		}
 	}
 }
 

@@ -47,9 +47,6 @@ func laggingCopies(a *actor) {
 		for len(losses) < 3 && !a.over() {
 			time.Sleep(between(a.random, 2*a.session, oneOf(a.random, 8*a.session, 20*a.session, 40*a.session)))
 			sleepAlone(time.Millisecond)
-			if a.excuse("copy-after-disaster", a.faults.restoring.Load() || a.faults.setbacks.Load() > 0) {
-				return
-			}
 			changes := history.look(a)
 			if slices.ContainsFunc(changes, func(c bucketChange) bool { return c.kind == checkpointRoots }) {
 				losses = append(losses, regionalLoss{a.newestImage().ClusterID, changes, a.knownNow()})

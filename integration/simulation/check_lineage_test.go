@@ -3,6 +3,7 @@
 package simulation
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -16,40 +17,72 @@ import (
 func sameLineage(a *actor) {
 	compared := perPartition[kafka.LeaderEpoch]{} // the last epoch whose leader was compared with the bucket
 	a.every(a.session, func(a *actor) {
-		sleepAlone(time.Millisecond)
-		s, begun := a.sample(), time.Now()
-		if s == nil {
-			return
-		}
-		for _, p := range s.partitions {
-			leader, led := p.leader()
-			if !led || leader.on.frozen() {
-				continue
-			}
-			var err error
-			for _, r := range p.replicas {
-				if err == nil && slices.Contains(p.ISR, r.broker()) && !r.on.frozen() {
-					err = a.compareLineage(p.placed, leader, r)
-				}
-			}
-			if last := compared.of(p.placed); err == nil && *last != p.Epoch && a.seesBucket(leader.process, p.id) {
-				*last, err = p.Epoch, a.compareRemoteLineage(p.placed, leader)
-			}
-			if !time.Now().Equal(begun) {
-				a.excuse("outdated-sample", err != nil) // it has waited for a lock
+		// A comparison that has waited for a lock is not of one instant, so a new sample must confirm its result.
+		const confirmations = 3
+		for attempt := 0; ; attempt++ {
+			waited, err := a.compareLineages(compared)
+			if err == nil {
 				return
 			}
-			if err != nil {
-				a.failf("%v: %v", p.placed, err)
+			if !waited || attempt == confirmations {
+				a.failf("%v", err)
 			}
 		}
 	})
 }
 
-// lineageStart returns the first local offset whose leader epoch the replica must know. After its log start offset has
-// moved back, it needs the bucket for the earlier ones.
+// compareLineages takes a sample, and compares its partitions until one differs or has made it wait.
+func (a *actor) compareLineages(compared perPartition[kafka.LeaderEpoch]) (waited bool, err error) {
+	sleepAlone(time.Millisecond)
+	s, begun := a.sample(), time.Now()
+	if s == nil {
+		return false, nil
+	}
+	for _, p := range s.partitions {
+		leader, led := p.leader()
+		if !led || leader.on.frozen() {
+			continue
+		}
+		for _, r := range p.replicas {
+			if err == nil && slices.Contains(p.ISR, r.broker()) && !r.on.frozen() {
+				err = errors.Join(a.compareLineage(p.placed, leader, r), a.compareUnlisted(p.placed, leader, r),
+					a.compareUnlisted(p.placed, r, leader))
+			}
+		}
+		if last := compared.of(p.placed); err == nil && *last != p.Epoch && a.seesBucket(leader.process, p.id) {
+			if err = a.compareRemoteLineage(p.placed, leader); err == nil {
+				*last = p.Epoch
+			}
+		}
+		if waited = !time.Now().Equal(begun); err != nil {
+			return waited, fmt.Errorf("%v: %w", p.placed, err)
+		}
+		if waited {
+			break
+		}
+	}
+	return waited, nil
+}
+
+// compareUnlisted takes the epochs that a replica has yet to read from the bucket from its own batches, and compares
+// them with those of another replica.
+func (a *actor) compareUnlisted(p placed, r, other seenReplica) error {
+	from := max(r.LocalStart, r.LogStart, other.lineageStart(), other.LogStart)
+	to := min(r.lineageStart(), r.HighWatermark, other.HighWatermark)
+	data, _ := r.Batches(from, to) // its disk may be failing; replicasAgree reads all batches at the end
+	for batch, rest, err := record.Next(data); err == nil; batch, rest, err = record.Next(rest) {
+		if at := batch.LastOffset(); at < to && other.EpochAt(at) != batch.LeaderEpoch() &&
+			!a.excuse("link-compacted-epoch", p.topic == linkedTable) {
+			return fmt.Errorf("the epoch of offset %d differs: %v has %v, and %v has %v", at, r, batch, other, other.Epochs())
+		}
+	}
+	return nil
+}
+
+// lineageStart returns the first local offset whose leader epoch the replica lists. After its log start offset has
+// moved back, it reads the earlier ones from the bucket. awaitWhole requires that this ends.
 func (r seenReplica) lineageStart() int64 {
-	if !r.on.s.excuse("awaits-epochs", r.AwaitsEpochs()) {
+	if !r.AwaitsEpochs() {
 		return r.LocalStart
 	}
 	if epochs := r.Epochs(); len(epochs) > 0 {

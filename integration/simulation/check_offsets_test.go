@@ -40,11 +40,18 @@ func offsetsInOrder(a *actor) {
 			before := previous.of(p.placed)
 			same := before.process == now.process && before.LeaderEpoch == now.LeaderEpoch
 			if same && (now.HighWatermark < before.HighWatermark || now.End < before.End || now.LogStart < before.LogStart ||
-				now.LastStable < before.LastStable && !a.excuse("unknown-producers", before.LocalStart >= before.End)) {
+				now.LastStable < before.LastStable && !a.learntOfLostMarker(p, *before, now)) {
 				a.failf("the leader of %v went back from %v to %v; its last stable offset was %d and is %d", p.placed,
 					*before, now, before.LastStable, now.LastStable)
 			}
 			*before = now
 		}
 	})
+}
+
+// learntOfLostMarker reports whether a leader whose log has started again at the remote end has read the producers
+// from the bucket since, and found an open transaction. Uploads wait for the outcome, so only a loss leaves one there.
+func (a *actor) learntOfLostMarker(p sampled, before, now seenReplica) bool {
+	return a.excuse("lost-marker",
+		before.LocalStart >= before.End && now.LastStable < before.LocalStart && a.mayHaveLost(p.id))
 }

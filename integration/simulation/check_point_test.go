@@ -96,10 +96,7 @@ func (a *actor) knownNow() *knowledge {
 	defer a.model.mu.Unlock()
 	k.ahead, k.applied = a.model.ahead, a.model.applied
 	for _, h := range a.model.histories {
-		l := &knownLog{name: h.name, removable: h.removable, replaceable: map[int64]bool{}}
-		for _, earlier := range h.removals { // an undo lowers it
-			l.removable = max(l.removable, earlier.offset)
-		}
+		l := &knownLog{name: h.name, removable: h.mostRemovable(), replaceable: map[int64]bool{}}
 		for _, f := range h.facts {
 			l.facts = append(l.facts, new(*f)) // a copy, because a record that is lost now may return and be read again
 			if h.mayBeCompacted(f.offset) {
@@ -201,8 +198,11 @@ func (r *restorePoint) takeVerdict(a *actor, report *firn.RestoreReport) {
 func (a *actor) repeatsVerdict(report *firn.RestoreReport) bool {
 	stored, _ := a.faults.verdicts.Load(report.CheckpointKey)
 	earlier, _ := stored.(*firn.RestoredBackup)
-	now := report.Backup
-	return earlier != nil && now.PointAt == earlier.PointAt && now.Exact == earlier.Exact &&
+	return sameVerdict(earlier, report.Backup)
+}
+
+func sameVerdict(earlier, now *firn.RestoredBackup) bool {
+	return earlier != nil && now != nil && now.PointAt == earlier.PointAt && now.Exact == earlier.Exact &&
 		len(now.Inexact) == len(earlier.Inexact) && len(now.Damaged) == 0
 }
 

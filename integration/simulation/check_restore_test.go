@@ -74,9 +74,12 @@ func restoreAtAnyTime(a *actor) {
 	})
 }
 
-// takeBackup returns nil unless a node serves that has the newest metadata, and the bucket has its newest checkpoint.
+// takeBackup waits until the bucket has a complete newest checkpoint; laggingCopies restores buckets that lack one. It
+// returns nil unless a node serves that has the newest metadata.
 func (a *actor) takeBackup() *backup {
-	sleepAlone(time.Millisecond)
+	for sleepAlone(time.Millisecond); a.faults.checkpointLost.Load(); {
+		sleepAlone(a.session)
+	}
 	for _, n := range a.nodes() {
 		process := n.serving()
 		if process == nil || n.frozen() {
@@ -85,9 +88,6 @@ func (a *actor) takeBackup() *backup {
 		img := product.Inspect(process).Image()
 		if img.Controller != n.brokerID() || img.Index < a.newestIndex() {
 			continue
-		}
-		if a.excuse("lost-checkpoint", a.faults.checkpointLost.Load()) {
-			return nil
 		}
 		b := &backup{bucket: a.bucket.Clone(), cluster: img.ClusterID}
 		b.point = a.restorePointIn(b.bucket, b.cluster)

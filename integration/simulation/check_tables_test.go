@@ -29,6 +29,9 @@ func (l *lake) check(a *actor) {
 		result, err = l.export(a, client, false)
 		return err
 	})
+	if len(l.unfinished()) > 0 { // the table is up to date, so this erasure meets all their rows
+		a.within(2*time.Minute, "the repeated erasure succeeds", func() error { return l.repeatErasures(a, client) })
+	}
 	read := l.rows
 	if l.plain {
 		read = l.plainRows
@@ -145,9 +148,8 @@ func (l *lake) judge(a *actor, p *partition, rows []*kgo.Record, log contents) {
 				a.excuse("lost-key", p.lostKey(f.key, f.sent()))
 			replaced[f.key] = true
 		}
-		if certain, erased := l.erased[rowPlace{p.number, offset}]; certain || applied || p.mayBeCompacted(offset) ||
-			l.inGap(p, offset, removed) || a.excuse("movable-gap", movedBack && l.inGap(p, offset, p.removable)) ||
-			a.excuse("unfinished-table-erasure", erased) {
+		if l.erased[rowPlace{p.number, offset}] || applied || p.mayBeCompacted(offset) ||
+			l.inGap(p, offset, removed) || a.excuse("movable-gap", movedBack && l.inGap(p, offset, p.removable)) {
 			continue
 		}
 		p.model.suspect(a, "skipped-after-loss", func() bool {

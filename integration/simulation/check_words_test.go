@@ -83,13 +83,14 @@ func lossAllowed(a *actor, _ *node, record slog.Record) bool {
 		a.loggedPartitionIs(record, func(h *history) bool { return h.lost(anyOffset, since) }))
 }
 
+// discardAllowed also accepts a log of which nothing was left to keep: its end is at the remote end, and retention or
+// DeleteRecords has removed all offsets below that. The ledgers check that the settings have allowed this.
 func discardAllowed(a *actor, n *node, record slog.Record) bool {
 	end, err := strconv.ParseInt(attribute(record, "end"), 10, 64)
 	a.must("find the end offset in a log line", err)
-	return lossAllowed(a, n, record) || attribute(record, "end") == attribute(record, "remote_end") &&
-		a.loggedPartitionIs(record, func(h *history) bool {
-			return a.excuse("discarded-deleted-log", h.spec.Tier != nil && end <= h.spec.Tier.Start)
-		})
+	removed := attribute(record, "end") == attribute(record, "remote_end") &&
+		a.loggedPartitionIs(record, func(h *history) bool { return h.spec.Tier != nil && end <= h.spec.Tier.Start })
+	return removed || lossAllowed(a, n, record)
 }
 
 // loggedPartitionIs tests the history of the partition that a log line names.

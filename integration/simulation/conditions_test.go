@@ -32,6 +32,10 @@ const (
 	clockStepped conditionKind = "clock stepped"
 )
 
+func (k conditionKind) isOfDisk() bool {
+	return k == diskHung || k == diskSlow || k == diskFull || k == diskFailed
+}
+
 // condition is a fault as checkers see it.
 type condition struct {
 	kind         conditionKind
@@ -102,6 +106,11 @@ func (s *simulation) conditions() []condition {
 	s.past.mu.Lock()
 	defer s.past.mu.Unlock()
 	return slices.Clone(s.past.conditions)
+}
+
+// conditionsSince returns the conditions that have been in force at any time since a given one.
+func (s *simulation) conditionsSince(from time.Time) []condition {
+	return slices.DeleteFunc(s.conditions(), func(c condition) bool { return !c.until.IsZero() && c.until.Before(from) })
 }
 
 // calmSince returns when the last condition ended, and false while one lasts.

@@ -30,6 +30,7 @@ type segmentFile struct {
 	segment    storage.SegmentInfo
 	suffix     string
 	waitsSince time.Time // for allowReplacement
+	emptied    bool      // before a removal, so that an open descriptor is no intact copy
 
 	// damageFile sets the fields below.
 	defect          defect
@@ -73,16 +74,23 @@ func (a *actor) damageFile(f *segmentFile, offset int64) bool {
 	case truncated:
 		f.damaged = f.damaged[:f.defect.position]
 	case removed:
-		f.damaged = nil
+		if f.damaged = nil; f.emptied {
+			a.overwrite(f)
+		}
 		a.must("remove "+f.String(), errors.Join(f.on.files().Remove(f.path()), f.on.files().SyncDir(path.Dir(f.path()))))
 		return true
 	}
 	a.faults.files.Store(new(append(a.damagedFiles(), f)))
-	file, err := f.on.files().OpenReadWrite(f.path()) // in place, so that open descriptors see it
+	a.overwrite(f)
+	return true
+}
+
+// overwrite changes a file in place, so that open descriptors see it.
+func (a *actor) overwrite(f *segmentFile) {
+	file, err := f.on.files().OpenReadWrite(f.path())
 	a.must("open "+f.String(), err)
 	_, err = file.WriteAt(f.damaged, 0)
 	a.must("write "+f.String(), errors.Join(err, file.Truncate(int64(len(f.damaged))), file.Sync(), file.Close()))
-	return true
 }
 
 // aimAtBatch moves the defect into a batch. Most flips hit the fields that its checksum does not cover.

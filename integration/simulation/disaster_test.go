@@ -20,7 +20,9 @@ import (
 // result. fault_restore_test.go and fault_outdated_survivor_test.go have the two kinds.
 
 // notWithDisasters are the parts that expect one cluster to own the bucket for the whole run.
-func notWithDisasters() []string { return []string{"wrong-store", "old-snapshot", "clones"} }
+func notWithDisasters() []string {
+	return []string{"wrong-store", "old-snapshot", "clones", "lagging-copies"}
+}
 
 // setback tells the parts how far the metadata has gone back.
 type setback struct {

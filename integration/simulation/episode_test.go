@@ -181,12 +181,11 @@ func (e *episode) becomePermanent(n *node) bool {
 	return true
 }
 
-// shutDown stops a node cleanly. That must succeed unless another fault is in the way.
+// shutDown stops a node cleanly. That must succeed despite all faults but those of its own disks.
 func (e *episode) shutDown(n *node) {
-	since, calm := e.calmSince()
-	before := len(e.conditions())
-	if err := n.stop(); err != nil &&
-		!e.excuse("stop-during-fault", !calm || time.Since(since) <= 5*e.session || len(e.conditions()) != before+1) {
+	_, p := n.current()
+	ofItsDisk := func(c condition) bool { return c.node == n && c.kind.isOfDisk() }
+	if err := n.stop(); err != nil && !e.excuse("harmed-disk", slices.ContainsFunc(e.conditionsSince(p.begun), ofItsDisk)) {
 		e.failf("failed to stop %v: %v", n, err)
 	}
 }

@@ -17,7 +17,6 @@ const (
 	guarantee  Basis = "guarantee" // the documented behaviour includes the case
 	limit      Basis = "limit"     // an inherent limit or one that Kafka shares: see docs/internals/rare-limits.md
 	openDefect Basis = "defect"    // an open defect; the row goes with its fix
-	unknown    Basis = "unknown"   // the simulation cannot tell what is right, so it proves nothing about the case
 )
 
 // Exemptions returns all exemptions. A checker names one in a call of excuse or suspect, which counts it.
@@ -101,12 +100,7 @@ func ofReplicas() []Exemption {
 		{"group-reset", limit, "a group starts below its commit, which was lost, out of range or hidden"},
 		{"undone-deletion", guarantee, "an undo reverses DeleteRecords"},
 		{"restarted-replica", guarantee, "a replica that may have lost writes is compared with others before it leads"},
-		{"unseen-log-start", unknown, "a leader may have moved a follower's log start offset between two samples"},
 		{"former-leader-retention", guarantee, "a former leader has applied retention further than its successor"},
-		{"unknown-producers", unknown, "a log that starts at the remote end learns of open transactions later"},
-		{"awaits-epochs", unknown, "a replica whose log start offset has moved back reads its epochs from the bucket"},
-		{"outdated-sample", unknown, "the cluster may have changed between an event and its observation"},
-		{"discarded-deleted-log", unknown, "no leader can show a divergence among offsets that are all deleted"},
 		{"stray-directory", guarantee, "a broker sets aside a log whose topic or assignment it does not know"},
 		{"unanswered-reassignment", limit, "a partition has the target of a request that got no response"},
 		{"rebalanced", guarantee, "automatic rebalancing moves a partition whose reassignment has taken effect"},
@@ -122,10 +116,9 @@ func ofAvailability() []Exemption {
 		{"replica-needs-bucket", guarantee, "new replicas wait while the object store fails"},
 		{"unused-offsets-partition", openDefect, "an unused partition of __consumer_offsets can wait for the bucket"},
 		{"failover-not-timed", guarantee, "the time of a failover is promised for one fault, and with a quorum"},
-		{"stop-during-fault", unknown, "another fault may make a shutdown fail"},
-		{"upload-during-fault", unknown, "another fault may make a slow upload time out"},
+		{"upload-hindered", guarantee, "an upload ends if it makes no progress, or the quorum does not renew its lease"},
 		{"exit-after-disk-error", guarantee, "a node may exit after an I/O error, or fail to start on a full disk"},
-		{"harmed-disk", guarantee, "a node logs that its disk has failed, is full or has a corrupt log"},
+		{"harmed-disk", guarantee, "a node reports that its disk has failed, hangs, is full or has a corrupt log"},
 		{"awaits-fencing", guarantee, "health names a silent broker until a new controller can fence it"},
 		{"one-rack", guarantee, "health reports that the operator's reassignments have ignored the racks"},
 		{"disabling-waits", openDefect, "disabling tiered storage waits for a replica that the ISR cannot spare"},
@@ -136,16 +129,13 @@ func ofAvailability() []Exemption {
 func ofTheBucket() []Exemption {
 	return []Exemption{
 		{"damaged-object", guarantee, "a node logs the damage that the run has done to an object"},
-		{"read-without-copy", unknown, "a removed file may still be open, and a merge may have read a lost object"},
 		{"repair-needs-compaction", openDefect, "a less compacted replica repairs no object while compaction is stopped"},
-		{"put-back-late", unknown, "the operator has put an object back after garbage collection had deleted it"},
 		{"held-and-compacted", guarantee, "a held topic is read from a copy that was compacted further"},
 		{"dropped-records", guarantee, "an operator may end the wait of hidden records"},
 		{"erased-key", limit, "erasing a key's newest value by offset makes an older value current again"},
 		{"erasure-of-deleted-topic", guarantee, "an erasure in a deleted topic waits for an undo or the due time"},
 		{"erasure-of-paused-link", guarantee, "an erasure waits until the link that a restore has paused is resumed"},
 		{"unconfirmed-broker", guarantee, "an erasure covers only the registered brokers, which its receipt lists"},
-		{"corrupt-batch-not-searched", unknown, "a batch with a wrong checksum is not searched for erased records"},
 	}
 }
 
@@ -165,8 +155,6 @@ func ofRestores() []Exemption {
 		{"rewound-groups", guarantee, "--rewind-groups moves committed offsets behind the restore point"},
 		{"inexact-transaction", limit, "without an exact restore point, a transaction may be partial"},
 		{"jobs-not-exact", limit, "without an exact restore point, a job may skip input"},
-		{"lost-checkpoint", unknown, "no restore is tried while a fault has left the bucket without a checkpoint"},
-		{"repeated-restore", unknown, "a restore of a killed attempt's cluster is judged by the first dry run"},
 	}
 }
 
@@ -179,8 +167,6 @@ func ofCopies() []Exemption {
 		{"copy-lost-shard", limit, "a restore lacks the manifests, topics and committed offsets of a lost shard"},
 		{"copy-while-disabling", openDefect, "a restore may leave out a topic's backup while tiered storage is disabled"},
 		{"copy-empty-tail", openDefect, "readers stay below the end of a log whose last records were removed"},
-		{"copy-without-ledger", unknown, "a topic without a complete ledger is compared only with its objects"},
-		{"copy-after-disaster", unknown, "after a disaster, the model has forgotten the metadata of older checkpoints"},
 	}
 }
 
@@ -193,6 +179,5 @@ func ofLinksAndTables() []Exemption {
 		{"link-compacted-epoch", limit, "a leader cannot know the epoch of offsets that the source has compacted away"},
 		{"movable-gap", guarantee, "an undo or a loss has moved the log start offset back below a reported gap"},
 		{"unseen-tombstone", guarantee, "an upsert table lacks a key whose tombstone was sent, but not acknowledged"},
-		{"unfinished-table-erasure", unknown, "an erasure that has failed or met a rollback may have removed the row"},
 	}
 }

@@ -49,9 +49,12 @@ func restoreFault(e *episode) {
 		point.takeEnds(planned)
 	}
 	report := e.restoreOn(first, point.consent())
-	if e.excuse("repeated-restore", planned.Backup != nil && report.From != planned.From) {
+	if planned.Backup != nil && report.From != planned.From {
 		// A killed attempt wrote its checkpoint and lost its disks. The last attempt has restored that cluster, which has
-		// no backup of its own, but must have all that the dry run promised.
+		// no backup of its own, but must report and have all that the dry run promised.
+		if !sameVerdict(planned.Backup, report.Backup) {
+			e.failf("the dry run has reported %+v, and the repeated restore reports %+v", planned.Backup, report.Backup)
+		}
 		point.takeVerdict(e.actor, planned)
 		if point != nil {
 			point.rewound = report.GroupsRewound

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/image"
 	product "github.com/firnlog/firn/node"
 	"github.com/firnlog/firn/tiering/verify"
 )
@@ -32,7 +33,7 @@ func rottenObjects(e *episode) {
 			e.damageObject(key, drawObjectDefect(e.random, entries[key]))
 			damaged[key] = p
 			if e.faults.objects.of(key).kind == removed {
-				e.faults.removedObjects.Store(key, true)
+				e.behind.Go(func() { e.putBackOnceUnlisted(p, key) })
 			}
 		}
 	}
@@ -50,31 +51,27 @@ func rottenObjects(e *episode) {
 		}
 		return err
 	})
-	e.persist("the bucket is verified again", e.verifyPutBack)
+	e.persist("the bucket is verified again", e.verifyOnController)
 }
 
-// verifyPutBack deletes the removed objects that were put back after garbage collection had listed their offsets.
-func (e *episode) verifyPutBack() error {
-	if err := e.verifyOnController(); err != nil {
-		return err
-	}
-	_, process, err := e.runningController()
-	if err != nil {
-		return err
-	}
-	for _, finding := range product.Inspect(process).Verifier().Progress().Findings {
-		if finding.Kind == verify.Unknown && e.putBackLate(finding.Key) {
-			err = errors.Join(fmt.Errorf("%s was put back too late", finding.Key), e.bucket.Delete(e.ended, finding.Key))
+// putBackOnceUnlisted ends the removal of an object as soon as it has left its manifest. Garbage collection waits for
+// two more checkpoints, and then lists the bucket. Nothing would delete an object that returned after that.
+func (a *actor) putBackOnceUnlisted(p *partition, key string) {
+	var compared *image.TierState
+	for ; a.faults.objects.of(key).kind == removed; time.Sleep(50 * time.Millisecond) {
+		a.model.mu.Lock()
+		tier := p.spec.Tier
+		a.model.mu.Unlock()
+		if tier == compared {
+			continue
+		}
+		if entries := a.remoteSegments(p); entries != nil {
+			if _, listed := entries[key]; !listed {
+				a.faults.objects.restore(key)
+			}
+			compared = tier
 		}
 	}
-	return err
-}
-
-// putBackLate excuses an unlisted object that was removed and put back. verifyPutBack does not find one whose garbage
-// collection is still in progress.
-func (a *actor) putBackLate(key string) bool {
-	_, wasRemoved := a.faults.removedObjects.Load(key)
-	return a.excuse("put-back-late", wasRemoved)
 }
 
 func (e *episode) replacedOrPutBack(p *partition, key string) error {

@@ -6,10 +6,12 @@ import (
 	"context"
 	"errors"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/firnlog/firn"
+	"github.com/firnlog/firn/tiering/lease"
 	"github.com/firnlog/firn/tiering/objectstore"
 	"github.com/firnlog/firn/tiering/objectstore/objectstoretest"
 )
@@ -34,8 +36,8 @@ func slowLink(e *episode) {
 
 const uploadOutlasted = "an upload took longer than its deadline, and finished"
 
-// slowUploadsFinish checks that no upload times out while the link is the only fault. bucketInOrder checks that the
-// backlog is uploaded.
+// slowUploadsFinish checks that the link alone makes no upload time out. bucketInOrder checks that the backlog is
+// uploaded.
 func slowUploadsFinish(a *actor) {
 	a.equip = append(a.equip, func(n *node, d *firn.Dependencies) { d.Bucket = &timedUploads{d.Bucket, a, n} })
 }
@@ -66,29 +68,40 @@ func (b *timedUploads) Put(ctx context.Context, key string, body io.ReaderAt, si
 	if err == nil && took > config.Tier.UploadDeadline {
 		b.a.reach(uploadOutlasted, 1)
 	}
-	promised := img != nil && img.Controller == b.a.newestImage().Controller &&
-		b.a.onlySlowSince(begun.Add(-5*b.a.session))
-	if err != nil && errors.Is(context.Cause(ctx), context.DeadlineExceeded) &&
-		!b.a.excuse("upload-during-fault", !promised) {
-		b.a.failf("the upload of %s by %v has timed out after %v on a working link: %v", key, b.n, took,
-			context.Cause(ctx))
+	cause, from := context.Cause(ctx), begun.Add(-5*b.a.session)
+	if err == nil || !errors.Is(cause, context.DeadlineExceeded) {
+		return err
+	}
+	elected := img == nil || img.Controller != b.a.newestImage().Controller
+	unrenewed := errors.Is(cause, lease.ErrExpired) && (elected || b.a.quorumHindered(b.n, from))
+	if !b.a.excuse("upload-hindered", unrenewed || b.a.transferHindered(b.n, from)) {
+		b.a.failf("the upload of %s by %v has timed out after %v on a working link: %v", key, b.n, took, cause)
 	}
 	return err
 }
 
-// onlySlowSince reports whether slow links were the only faults since a time.
-func (s *simulation) onlySlowSince(from time.Time) bool {
+// transferHindered reports whether more than a slow link was in the way of a node's upload since a time: another fault
+// of the bucket, a pause, or its own disk.
+func (s *simulation) transferHindered(n *node, from time.Time) bool {
 	outages := 0
-	for _, c := range s.conditions() {
+	for _, c := range s.conditionsSince(from) {
 		switch {
-		case !c.until.IsZero() && c.until.Before(from):
 		case c.kind == bucketAway:
 			outages++
 		case c.kind == bucketSlow:
 			outages--
-		default:
-			return false
+		case c.node == n && (c.kind == nodePaused || c.kind == nodeDown || c.kind.isOfDisk()):
+			return true
 		}
 	}
-	return outages == 0
+	return outages > 0
+}
+
+// quorumHindered reports whether a fault of a node or of a controller may have delayed that node's changes of the
+// metadata since a time.
+func (s *simulation) quorumHindered(n *node, from time.Time) bool {
+	matters := func(other *node) bool { return other != nil && (other == n || other.voter || other.guest) }
+	return slices.ContainsFunc(s.conditionsSince(from), func(c condition) bool {
+		return c.kind != bucketAway && c.kind != clockStepped && (matters(c.node) || matters(c.peer))
+	})
 }

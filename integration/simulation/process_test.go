@@ -25,6 +25,7 @@ import (
 // process is a node from one start to its end.
 type process struct {
 	owner   *node
+	begun   time.Time
 	bucket  *objectstoretest.Faulty // the bucket as this process sees it
 	started chan struct{}           // closed when Start has returned, and node and err are set
 	node    *firn.Node
@@ -42,7 +43,7 @@ func (n *node) start() {
 	config, err := n.config()
 	a.must("load the configuration of "+n.host(), err)
 	ctx, cancel := context.WithCancel(context.Background())
-	p := &process{owner: n, started: make(chan struct{}), cancel: cancel}
+	p := &process{owner: n, begun: time.Now(), started: make(chan struct{}), cancel: cancel}
 	p.bucket = objectstoretest.NewFaulty(n.s.damagedBucket(), func(objectstoretest.Call, objectstoretest.Fault) { p.awaitResume() })
 	p.mayExit.Store(n.impairment.Load().full)
 	n.mu.Lock()

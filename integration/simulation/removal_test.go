@@ -136,6 +136,15 @@ func (h *history) sampleRemoval(a *actor, replicas map[kafka.BrokerID]broker.Rep
 	}
 }
 
+// mostRemovable returns how high the log start offset was ever allowed to be. An undo lowers removable.
+func (h *history) mostRemovable() int64 {
+	most := h.removable
+	for _, earlier := range h.removals {
+		most = max(most, earlier.offset)
+	}
+	return most
+}
+
 // removableAt returns how high the log start offset was allowed to be by the last sample before a time.
 func (h *history) removableAt(at time.Time) int64 {
 	for _, r := range slices.Backward(h.removals) {

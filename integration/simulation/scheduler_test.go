@@ -23,7 +23,6 @@ type scheduler struct {
 	files          atomic.Pointer[[]*segmentFile] // that have been overwritten
 	// leftovers has the keys of the objects that the bucket had at a restore or a quorum recovery; see isUntraced.
 	leftovers          sync.Map
-	removedObjects     sync.Map // the keys that rottenObjects has removed
 	verdicts           sync.Map // of each restore with a restore point, by the key of the checkpoint that it has written
 	setbacks, restores atomic.Int64
 	restoreAttempts    atomic.Int64

@@ -42,7 +42,7 @@ type lake struct {
 	rollbacks atomic.Int64
 
 	mu     sync.Mutex        // guards the fields below
-	erased map[rowPlace]bool // true if the row must be gone, false if it may be
+	erased map[rowPlace]bool // true if the row must be gone, false if its erasure has to be repeated
 	gaps   []export.Range    // that any commit has reported, whatever its outcome
 }
 
@@ -97,6 +97,22 @@ func (l *lake) partitions() []*partition {
 func (l *lake) export(a *actor, client *kgo.Client, faulty bool) (export.Result, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 	defer cancel()
+	e, run, request := l.newProcess(a, client, faulty)
+	defer run.Release()
+	if faulty && !l.plain && a.random.IntN(8) == 0 {
+		remainder := a.random.Int64N(20)
+		_ = l.erase(ctx, a, e, request, func(place rowPlace) bool { // it is traced, and repeated at the end
+			return !l.layout.Upserts() && place.offset%20 == remainder
+		})
+	}
+	result, err := e.All(ctx, run, request)
+	a.tracef("exported %d rows of %s; gaps %v, diverged %v, waiting %v: %v", result.Rows, l.topic.name, result.Gaps,
+		result.Diverged, result.Waiting, err)
+	return result, err
+}
+
+// newProcess returns what a run needs. The caller releases the tableRun.
+func (l *lake) newProcess(a *actor, client *kgo.Client, faulty bool) (*export.Export, *tableRun, export.Request) {
 	bucket := objectstoretest.NewFaulty(l.bucket, nil)
 	if at := 1 + a.random.IntN(60); faulty && a.random.IntN(2) == 0 {
 		fault := oneOf(a.random, objectstoretest.LoseAnswer(), objectstoretest.Refuse(), objectstoretest.Delay(12*time.Second))
@@ -104,12 +120,11 @@ func (l *lake) export(a *actor, client *kgo.Client, faulty bool) (export.Result,
 		bucket.SetRules(objectstoretest.Rule{When: objectstoretest.Times(at, last, objectstoretest.Always()), Then: fault})
 	}
 	run := &tableRun{actor: a, lake: l}
-	defer run.Release()
 	run.source.Brokers = &source.Brokers{Client: client, Topic: l.topic.name, TopicID: kafka.TopicID(l.topic.id)}
 	run.source.Detour = func(reason error) { a.tracef("reading from the brokers: %v", reason) }
 	files, ignoresClaim := vfs.NewMem(), !faulty || a.random.IntN(2) == 0
 	a.must("create a scratch directory", files.MkdirAll("scratch"))
-	e := export.Export{
+	e := &export.Export{
 		Source: &run.source, Lineage: run.source.Brokers, Table: &export.Table{Catalog: l.catalog(bucket)}, FS: files,
 		Scratch: "scratch", Runner: export.Runner{Host: a.path}, IsDead: func(export.Runner) bool { return ignoresClaim },
 		Overlap: oneOf(a.random, 0, 4),
@@ -118,16 +133,9 @@ func (l *lake) export(a *actor, client *kgo.Client, faulty bool) (export.Result,
 	if l.plain {
 		e.Table, e.Ledger = nil, export.Ledger{Bucket: bucket}
 	}
-	request := export.Request{
+	return e, run, export.Request{
 		Topic: l.topic.name, TopicID: kafka.TopicID(l.topic.id), Partitions: len(l.partitions()), Layout: l.layout, Jobs: 1,
 	}
-	if faulty && !l.plain && a.random.IntN(8) == 0 {
-		l.erase(ctx, a, &e, request)
-	}
-	result, err := e.All(ctx, run, request)
-	a.tracef("exported %d rows of %s; gaps %v, diverged %v, waiting %v: %v", result.Rows, l.topic.name, result.Gaps,
-		result.Diverged, result.Waiting, err)
-	return result, err
 }
 
 // interfere commits as another engine would.
