@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -72,11 +73,7 @@ func (p plan) draw(all []part) (drawn []part) {
 		}
 	}
 	for _, next := range all {
-		chance := next.chance
-		if has["losses"] {
-			chance = cmp.Or(next.lossChance, chance)
-		}
-		lucky := !p.minimal && p.random("draw", next.name).Float64() < chance &&
+		lucky := !p.minimal && p.picks(next, has["losses"]) &&
 			!slices.ContainsFunc(next.excludes, func(name string) bool { return slices.Contains(with, name) })
 		wanted := lucky || next.chance == 1 || slices.Contains(with, next.name)
 		possible := !slices.ContainsFunc(next.needs, func(name string) bool { return !has[name] }) &&
@@ -87,6 +84,19 @@ func (p plan) draw(all []part) (drawn []part) {
 		}
 	}
 	return drawn
+}
+
+// picks decides whether a seed draws a part, if nothing requires or excludes it. The kinds of seeds take turns, so that
+// even a short batch has both.
+func (p plan) picks(next part, withLosses bool) bool {
+	chance := next.chance
+	switch {
+	case next.name == "losses":
+		return (p.seed+1)%uint64(math.Round(1/chance)) == 0
+	case withLosses:
+		chance = cmp.Or(next.lossChance, chance)
+	}
+	return p.random("draw", next.name).Float64() < chance
 }
 
 func oneOf[T any](random *rand.Rand, choices ...T) T { return choices[random.IntN(len(choices))] }

@@ -145,17 +145,12 @@ func TestAStrictSeedRefusesOnlyTheExemptionsAboutLosses(t *testing.T) {
 	}
 }
 
-func TestOneSeedInFiveHasLossesUnlessAPartNeedsThem(t *testing.T) {
-	strict := 0
-	for seed := range uint64(500) {
-		if newSimulation(plan{seed: seed}, newTrace(nil, nil)).strict {
-			strict++
+func TestEveryFifthSeedHasLossesUnlessItsPartsDecide(t *testing.T) {
+	strict := func(p plan) bool { return newSimulation(p, newTrace(nil, nil)).strict }
+	for seed := range uint64(10) {
+		if strict(plan{seed: seed}) != (seed%5 < 4) || strict(plan{seed: seed, with: []string{"restore"}}) ||
+			!strict(plan{seed: seed, without: []string{"losses"}}) {
+			t.Errorf("seed %d is of the wrong kind", seed)
 		}
-		if newSimulation(plan{seed: seed, with: []string{"restore"}}, newTrace(nil, nil)).strict {
-			t.Fatalf("seed %d is strict despite a restore", seed)
-		}
-	}
-	if strict < 375 || strict > 425 {
-		t.Errorf("%d of 500 seeds are strict", strict)
 	}
 }
