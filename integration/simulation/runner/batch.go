@@ -57,7 +57,9 @@ func (b batch) job(seed uint64) job {
 	j := job{seed: seed, with: b.with, without: b.without, breakage: b.breakage, trace: b.trace, log: b.log}
 	needed := breakages()[b.breakage]
 	j.with = addParts(j.with, needed.part+","+needed.with, b.without)
-	j.without = addParts(j.without, needed.without, b.with)
+	if j.minimal = needed.without == allOthers; !j.minimal {
+		j.without = addParts(j.without, needed.without, b.with)
+	}
 	return j
 }
 
@@ -170,6 +172,9 @@ func (b batch) command(j job) string {
 		if !strings.HasSuffix(variable, "=") {
 			command += " " + variable
 		}
+	}
+	if j.minimal {
+		command += " ARGS=-minimal"
 	}
 	if !b.overlay {
 		command += " OVERLAY=false"

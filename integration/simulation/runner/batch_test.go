@@ -252,7 +252,7 @@ func TestEachBreakageNamesACheckThatExists(t *testing.T) {
 			t.Errorf("%s needs a row with words from the message of a check, and has %q", rule, row.says)
 		}
 		for _, part := range strings.Split(row.part+","+row.with+","+row.without, ",") {
-			if part != "" && !strings.Contains(source, fmt.Sprintf("{name: %q", part)) {
+			if part != "" && part != allOthers && !strings.Contains(source, fmt.Sprintf("{name: %q", part)) {
 				t.Errorf("%s names the unknown part %s", rule, part)
 			}
 		}

@@ -19,6 +19,9 @@ type breakage struct {
 	with, without string
 }
 
+// allOthers in without leaves out every optional part. It is for a check that most other faults would excuse.
+const allOthers = "*"
+
 func (b breakage) isFoundBy(f *simulation.Failure) bool {
 	return (b.part == "" || f.Check == b.part) && strings.Contains(f.Message, b.says)
 }
@@ -68,11 +71,11 @@ func breakages() map[string]breakage {
 		"link-drops-aborts":        {"link", "nobody has committed", "", ""},
 		"restore-aborts-committed": {"replicas-agree", "by its marker", "restore,transactions,compaction", ""},
 		"restore-reuses-offsets":   {"", "and is now", "restore", ""},
-		"election-ignores-backup":  {"lost-only-replica", "has lost records of the backup", "", ""},
+		"election-ignores-backup":  {"lost-only-replica", "has lost records of the backup", "", allOthers},
 		"restore-takes-newest":     {"lagging-copies", "without consent", "", ""},
 		"restore-ignores-point":    {"restore-points", "the bucket has a restore point", "", ""},
 		"shorter-log-ignores-backup": {
-			"shorter-only-replica", "has returned without records of its backup", "", "",
+			"shorter-only-replica", "has returned without records of its backup", "", allOthers,
 		},
 		"restore-omits-lost-offset": {
 			"", "does not list it as lost", "restore", "",

@@ -30,6 +30,7 @@ type job struct {
 	seed                    uint64
 	with, without, breakage string
 	trace, log              string // files, or empty
+	minimal                 bool   // it draws no optional part besides those in with
 }
 
 // outcome is what a job has found.
@@ -51,7 +52,7 @@ func (o options) execute(j job) (outcome, error) {
 	arguments := []string{
 		"-test.run=^TestSeed$", fmt.Sprint("-test.timeout=", o.timeout), fmt.Sprint("-seed=", j.seed), "-with=" + j.with,
 		"-without=" + j.without, "-trace=" + j.trace, "-log=" + j.log, "-result=" + result,
-		fmt.Sprint("-overlay=", o.overlay),
+		fmt.Sprint("-overlay=", o.overlay), fmt.Sprint("-minimal=", j.minimal),
 		"-test.paniconexit0", // otherwise a run that os.Exit(0) cuts short would pass
 	}
 	if o.cover {
