@@ -54,7 +54,8 @@ func (a *actor) compareLineages(compared perPartition[kafka.LeaderEpoch]) (waite
 				*last = p.Epoch
 			}
 		}
-		if waited = !time.Now().Equal(begun); err != nil {
+		waited = !time.Now().Equal(begun)
+		if err != nil {
 			return waited, fmt.Errorf("%v: %w", p.placed, err)
 		}
 		if waited {

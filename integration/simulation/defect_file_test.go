@@ -74,7 +74,8 @@ func (a *actor) damageFile(f *segmentFile, offset int64) bool {
 	case truncated:
 		f.damaged = f.damaged[:f.defect.position]
 	case removed:
-		if f.damaged = nil; f.emptied {
+		f.damaged = nil
+		if f.emptied {
 			a.overwrite(f)
 		}
 		a.must("remove "+f.String(), errors.Join(f.on.files().Remove(f.path()), f.on.files().SyncDir(path.Dir(f.path()))))

@@ -120,7 +120,8 @@ func (a *actor) noteDamage(kind lossKind, n *node) bool {
 		if d == nil {
 			continue
 		}
-		if h.damaged[id] = d; kind == lostDisk {
+		h.damaged[id] = d
+		if kind == lostDisk {
 			delete(h.intact, id)
 		}
 		if from, lost := h.lostEverywhere(id); lost {

@@ -48,7 +48,8 @@ func (e *episode) admit(kind overlap) bool {
 func (e *episode) beginOrdinary() bool {
 	e.faults.mu.Lock()
 	defer e.faults.mu.Unlock()
-	if e.counted = !e.faults.claimed[onlyFault]; e.counted {
+	e.counted = !e.faults.claimed[onlyFault]
+	if e.counted {
 		e.faults.ordinary++
 	}
 	return e.counted
@@ -84,7 +85,8 @@ func (s *simulation) isClaimed(thing any) bool {
 func (h *history) bears(id kafka.BrokerID, d *damage) bool {
 	earlier := h.damaged[id]
 	defer func() {
-		if h.damaged[id] = earlier; earlier == nil {
+		h.damaged[id] = earlier
+		if earlier == nil {
 			delete(h.damaged, id)
 		}
 	}()
