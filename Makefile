@@ -47,7 +47,7 @@ packages-with = $(addprefix ./,$(sort $(dir $(shell git grep -l --untracked '^$1
 # The largest of each kind start first, so that none of them runs alone at the end.
 FAKE_TIME := $(addsuffix /,$(addprefix ./integration/,backup link) $(SCENARIOS) \
 	$(addprefix ./integration/,scale readreplica wide simulation) ./table/export ./table/maintain ./tiering)
-LARGEST := $(patsubst %,./integration/%/,process clients upgrade) ./cmd/firn/ ./integration/tables/
+LARGEST := $(patsubst %,./integration/%/,upgrade tables process clients differential) ./cmd/firn/
 REAL_TIME = $(LARGEST) $(filter-out $(LARGEST) $(FAKE_TIME) ./integration/faults/,$(call packages-with,//go:build.*integration))
 # $(call slow-packages,PACKAGES,DEFAULT SUITE) leaves out the packages in which no test names another suite that is asked for.
 slow-packages = $(or $(PACKAGES),$(if $(filter-out $2,$(SUITE)),$(filter $(call packages-with,//suite:$(SUITE)),$1),$1))

@@ -114,7 +114,7 @@ func stopAndRestoreTwice(t *testing.T, uptime time.Duration) {
 	})
 }
 
-//suite:compat
+//suite:release
 func TestPointsAreCompleteAgainAfterALateUncleanElection(t *testing.T) {
 	afterALongOutage(t, "lost with the disk new", func(c *testbed.Cluster) {
 		c.Wipe(4)
@@ -125,7 +125,7 @@ func TestPointsAreCompleteAgainAfterALateUncleanElection(t *testing.T) {
 
 // The log directory keeps its id, so there is no election.
 //
-//suite:compat
+//suite:release
 func TestPointsAreCompleteAgainAfterALeaderReturnsWithAShorterLog(t *testing.T) {
 	afterALongOutage(t, "lost with the disk new", func(c *testbed.Cluster) {
 		c.ReplaceDisk(4)
@@ -135,7 +135,7 @@ func TestPointsAreCompleteAgainAfterALeaderReturnsWithAShorterLog(t *testing.T) 
 
 // No upload would ever replace the old backup objects.
 //
-//suite:compat
+//suite:release
 func TestPointsAreCompleteAgainAfterAStalledBackupIsSetAside(t *testing.T) {
 	afterALongOutage(t, "new", func(c *testbed.Cluster) {
 		c.ReplaceDisk(4)

@@ -252,7 +252,7 @@ func TestDeleteRecordsRemembersEarlierDeletion(t *testing.T) {
 // TestRetentionLeavesIdleEmptySegmentWritable lets an empty segment grow older than segment.ms, new and after all of
 // the log has expired, and appends then.
 //
-//suite:compat
+//suite:release
 func TestRetentionLeavesIdleEmptySegmentWritable(t *testing.T) {
 	testbed.InScenario(t, 22, nil, func(s *testbed.Scenario) {
 		s.CreateTopic("t", 1, map[string]string{"segment.ms": "10000", "retention.ms": "60000"})

@@ -35,6 +35,8 @@ var attachedTopics = []string{mergedTopic, compactedTopic, expiringTopic}
 
 // Three nodes with read-only credentials serve the groups. A fourth attaches the bucket with its owner's credentials.
 // The source deletes replaced objects after a second, so they disappear under the readers.
+//
+//suite:release
 func TestGroupsReplayThroughReadReplicas(t *testing.T) {
 	t.Parallel()
 	s3 := process.ServeS3(t, "history")

@@ -21,6 +21,8 @@ import (
 // TestKafkaConnectOutlivesTheBroker has a distributed worker of Kafka Connect copy lines from a file to a topic and from
 // there to another file, while the broker and then the worker are killed. The worker keeps what it knows in compacted
 // topics, which go into the bucket like all others: connectors come back by themselves, and no line is missing.
+//
+//suite:release
 func TestKafkaConnectOutlivesTheBroker(t *testing.T) {
 	t.Parallel()
 	store := process.ServeS3(t, "history")

@@ -20,6 +20,8 @@ import (
 
 // TestMirrorMakerMovesTopicsToFirn runs MirrorMaker 2 with the file that docs/guides/migrate.md shows. The copies have
 // the records of the originals and their settings, and groups are never past what they have read.
+//
+//suite:release
 func TestMirrorMakerMovesTopicsToFirn(t *testing.T) {
 	t.Parallel()
 	from, to := serveKafka(t), process.Serve(t, process.Options{Set: groupSettings()})

@@ -14,6 +14,8 @@ import (
 
 // TestKafkasToolsManageACluster runs Kafka's tools against three nodes. A fourth joins, gets a vote and leaves again. The
 // patterns fit what the tools print of three nodes of Apache Kafka 4.4, but for the errors.
+//
+//suite:release
 func TestKafkasToolsManageACluster(t *testing.T) {
 	t.Parallel()
 	cluster := process.ServeCluster(t, 3)

@@ -17,6 +17,8 @@ import (
 
 // TestKafkasToolsElectLeaders has a topic on three nodes and one on two. The second loses its last replica in sync, and
 // an unclean election gives up the record that only this one had. Then both go back to their preferred leader.
+//
+//suite:release
 func TestKafkasToolsElectLeaders(t *testing.T) {
 	t.Parallel()
 	const topics, election, underReplicated = "kafka-topics", "kafka-leader-election", "--describe --under-replicated-partitions"

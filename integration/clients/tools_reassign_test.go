@@ -19,6 +19,8 @@ import (
 
 // TestKafkasToolsMovePartitions takes a partition off the first of three nodes by the plan that the tool proposes. Under a
 // throttle that would take minutes: the move is cancelled, begun again and let go. Then the broker is forgotten.
+//
+//suite:release
 func TestKafkasToolsMovePartitions(t *testing.T) {
 	t.Parallel()
 	const reassign, configs, planned = "kafka-reassign-partitions", "kafka-configs", "--reassignment-json-file FILES/plan.json"

@@ -17,6 +17,8 @@ const adminSubject = "CN=admin,UID=u1,OU=ops,DC=example"
 
 // TestKafkasToolsRunASecuredNode has keytool make the stores of a node and of its admin, who then sets up a user with
 // ACLs and quotas, and takes all of it away again.
+//
+//suite:release
 func TestKafkasToolsRunASecuredNode(t *testing.T) {
 	t.Parallel()
 	files, at := keytoolStores(t), freeAddresses(t, 2)

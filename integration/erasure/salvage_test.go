@@ -18,7 +18,7 @@ import (
 	"github.com/firnlog/firn/tiering/erase/keylist"
 )
 
-//suite:compat
+//suite:release
 func TestLostOffsetsOutlastRewritesAndARestoreUntilTheyAreErased(t *testing.T) {
 	settings := []string{
 		"firn.tier.checkpoint.interval.ms=2000", "log.cleaner.backoff.ms=1000", "firn.tier.gc.grace.ms=3000",

@@ -223,7 +223,7 @@ func (h *history) compare(x *indexed, reader decoding, expression string) (usefu
 	return useful
 }
 
-//suite:compat
+//suite:release
 func TestEvolvingSchemasGiveTheSameResultsWithAndWithoutTheIndex(t *testing.T) {
 	first, count := testbed.Seeds(t, 60)
 	for _, kind := range []string{"", format.Avro, format.Protobuf} {

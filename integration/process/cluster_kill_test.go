@@ -126,6 +126,8 @@ func (c *changes) missing(ctx context.Context, broker *kgo.Broker) (wrong []stri
 
 // TestAClusterKeepsWhatItAnsweredWhileItsNodesAreKilled kills each of three nodes in turn for a minute, while clients make
 // topics and change their settings. What was answered as done must be there on all nodes afterwards.
+//
+//suite:release
 func TestAClusterKeepsWhatItAnsweredWhileItsNodesAreKilled(t *testing.T) {
 	const lasts, between = time.Minute, 50
 	v := ServeCluster(t, 3)

@@ -26,6 +26,8 @@ const (
 
 // A thousand members of a hundred groups leave and join again while all of them commit. When they stop, each group
 // settles with all its members, and what is committed is exactly what was acknowledged last.
+//
+//suite:release
 func TestAThousandMembersRebalanceWhileTheyCommit(t *testing.T) {
 	node := Serve(t, Options{Set: []string{"group.initial.rebalance.delay.ms=0"}})
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)

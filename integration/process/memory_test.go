@@ -36,6 +36,8 @@ func encodedMetadata() []byte {
 // TestClientsThatTakeNothingStayWithinTheSettings: a thousand connections ask for what takes memory (metadata of
 // thousands of partitions, history out of the bucket), or begin large requests, and take and end nothing. The node's
 // memory stays near what the settings allow, and producers do not notice.
+//
+//suite:release
 func TestClientsThatTakeNothingStayWithinTheSettings(t *testing.T) {
 	const (
 		requests, cold = 32 * mib, 16 * mib

@@ -40,6 +40,8 @@ func TestReplicasLoseNothingWhileNodesAreKilled(t *testing.T) {
 
 // TestReplicasLoseNothingWhileNodesAreCutOff cuts a leader, the controller and a follower in turn off from the other
 // nodes. Clients still reach the node, so that it takes records which it must not acknowledge, and has to give up later.
+//
+//suite:release
 func TestReplicasLoseNothingWhileNodesAreCutOff(t *testing.T) {
 	t.Parallel()
 	w := startWork(t, serveProxiedCluster(t, 3, replicaSettings()...))

@@ -115,6 +115,8 @@ func (s *tokens) ServeHTTP(w http.ResponseWriter, _ *http.Request) {
 
 // TestStoreCredentialsAreRenewed has the credentials of a node end while nobody gives new ones, and then be called expired
 // before their time.
+//
+//suite:release
 func TestStoreCredentialsAreRenewed(t *testing.T) {
 	for _, scheme := range schemes {
 		t.Run(scheme, func(t *testing.T) {

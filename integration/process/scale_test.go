@@ -42,6 +42,7 @@ func enoughDescriptors(t *testing.T, wanted uint64) {
 	}
 }
 
+//suite:release
 func TestTenThousandIdleAndAThousandActiveConnectionsNeedFewThreads(t *testing.T) {
 	const idle, active, threads = 10_000, 1_000, 64
 	enoughDescriptors(t, idle+active+500)
@@ -151,6 +152,7 @@ var hostile = []func(conn net.Conn, random *rand.Rand, stop <-chan struct{}){
 	},
 }
 
+//suite:release
 func TestAThousandHostileConnectionsCostNothingAndHarmNobody(t *testing.T) {
 	began := time.Now()
 	node := Serve(t, Options{})
@@ -238,6 +240,8 @@ func (n *Node) expectSmallScrape() {
 // A consumer of many empty partitions costs almost nothing.
 //
 // With many partitions and clients, memory is stable and no client is disconnected.
+//
+//suite:release
 func TestTenThousandPartitions(t *testing.T) {
 	const topics, partitions = 100, 100
 	node := Serve(t, Options{})

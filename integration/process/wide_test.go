@@ -87,6 +87,8 @@ func TestRestartsLeaveNeitherDescriptorsNorFiles(t *testing.T) {
 }
 
 // Creating a topic with very many partitions does not starve producers.
+//
+//suite:release
 func TestAVeryWideTopicDoesNotStarveOthers(t *testing.T) {
 	node := Serve(t, Options{})
 	node.CreateTopic("beside", 1)

@@ -48,7 +48,7 @@ func TestControllerElectsLeadersWhileItsLogDiskHangs(t *testing.T) {
 	})
 }
 
-//suite:compat
+//suite:release
 func TestControllerElectsLeadersWhileOpeningItsLogs(t *testing.T) {
 	testbed.InCluster(t, 1, 3, nil, func(c *testbed.Cluster) {
 		c.LogSyncs = time.Millisecond

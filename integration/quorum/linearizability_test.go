@@ -26,7 +26,7 @@ import (
 // nodes and to the network. Whatever they are answered must be explained by one order of all changes. FIRN_SEED=n
 // replays one seed; FIRN_SEEDS=n tries so many.
 //
-//suite:compat
+//suite:release
 func TestLinearizabilityOfTopicChangesUnderFaults(t *testing.T) {
 	first, count := testbed.Seeds(t, 3)
 	for seed := first; seed < first+count; seed++ {

@@ -123,7 +123,7 @@ func TestOffsetGapFollowsEpochStartOnEveryReplica(t *testing.T) {
 	})
 }
 
-//suite:compat
+//suite:release
 func TestOffsetGapIsPassedByDeleteRecordsAndRetention(t *testing.T) {
 	withGap(t, func(c *testbed.Cluster, _ []*kgo.Record, ceiling int64) {
 		c.Configure(4, "t", "firn.undo.ms=0")
@@ -163,7 +163,7 @@ func TestOffsetGapDoesNotBlockSchemaRegistry(t *testing.T) {
 	})
 }
 
-//suite:compat
+//suite:release
 func TestOffsetGapIsCompactedMergedVerifiedAndReadInBulk(t *testing.T) {
 	for _, committed := range gapCommits {
 		for _, policy := range []string{"delete", "compact"} {

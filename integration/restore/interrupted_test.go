@@ -154,7 +154,7 @@ func (l *lostCluster) finish(at interruption, options firn.RestoreOptions) {
 // Restore and kill -9, power loss: no node starts on it, no checkpoint has a part of it, and the same command finishes
 // it.
 //
-//suite:compat
+//suite:release
 func TestRestoreResumesAfterKillAtAnyStep(t *testing.T) {
 	testbed.InScenario(t, 96, testbed.SmallInternalTopics, func(s *testbed.Scenario) {
 		lost := loseCluster(s)
@@ -176,7 +176,7 @@ func TestRestoreResumesAfterKillAtAnyStep(t *testing.T) {
 	})
 }
 
-//suite:compat
+//suite:release
 func TestRestoreTopicResumesAfterKillAtAnyStep(t *testing.T) {
 	testbed.InScenario(t, 97, testbed.SmallInternalTopics, func(s *testbed.Scenario) {
 		lost := loseCluster(s)
@@ -290,7 +290,7 @@ func TestRestoreIsUnfinishedUntilOffsetsAreStored(t *testing.T) {
 
 // An interrupted restore leaves directories on which no node starts, and is begun again by the same command.
 //
-//suite:compat
+//suite:release
 func TestRestoreStartsAgainAfterInterruption(t *testing.T) {
 	testbed.InScenario(t, 89, testbed.SmallInternalTopics, func(s *testbed.Scenario) {
 		s.CreateTopic("events", 1, testbed.Tiered(nil))

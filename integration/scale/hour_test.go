@@ -120,7 +120,7 @@ func atMost(t *testing.T, what string, got, limit int64) {
 	}
 }
 
-//suite:compat
+//suite:release
 func TestAnHourCostsTheSameWithYearsOfHistoryAndManyIdlePartitions(t *testing.T) {
 	s := site{nodes: 1, active: 60, idle: 30, days: 1}
 	if *reference > 0 {

@@ -36,7 +36,7 @@ func workloads() (grid []workload) {
 	return grid
 }
 
-//suite:compat
+//suite:release
 func TestReplayKeepsThePaceAndDownloadsOnce(t *testing.T) {
 	for _, w := range workloads() {
 		t.Run(fmt.Sprintf("%+v", w), func(t *testing.T) {
@@ -53,7 +53,7 @@ func TestReplayKeepsThePaceAndDownloadsOnce(t *testing.T) {
 	}
 }
 
-//suite:compat
+//suite:release
 func TestReplayOfAThousandPartitionsSurvivesPauses(t *testing.T) {
 	runReplay(t, 1000, usualBatches, noDiskCache, func(r *replay) {
 		c := r.consumer(0, 1000, 1)
@@ -104,7 +104,7 @@ func TestReplayMovesStoppedChunksToTheDiskCache(t *testing.T) {
 	}
 }
 
-//suite:compat
+//suite:release
 func TestReplayOfLargeBatchesStaysWithinTheMemory(t *testing.T) {
 	for _, consumers := range []int{1, 24} {
 		runReplay(t, 24, Shape{ValueBytes: 30_000_000}, noDiskCache, func(r *replay) {

@@ -367,7 +367,7 @@ func TestDisableTieringKeepsFormerLeadersRecordsInUncleanElection(t *testing.T) 
 
 // The elected replica discards its log, which ends below the remote end, so only the bucket has the records.
 //
-//suite:compat
+//suite:release
 func TestDisableTieringRevertedKeepsRecordsAfterUncleanElectionWithLostDisk(t *testing.T) {
 	testbed.BesideController(t, []string{"firn.tier.roll.ms=2000"}, func(c *testbed.Cluster) {
 		sent := disableTierWithALaggingReplica(c)

@@ -208,7 +208,7 @@ func TestUploadSurvivesCrashAtEachBucketCall(t *testing.T) {
 // TestUploadSurvivesCrashAtAnyStep cuts the power at some operation of a disk, be it that of the logs or that of the
 // metadata, while segments roll, are copied, committed and dropped.
 //
-//suite:compat
+//suite:release
 func TestUploadSurvivesCrashAtAnyStep(t *testing.T) {
 	const rounds = 6
 	for seed := range uint64(8) {

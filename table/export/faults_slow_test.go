@@ -16,7 +16,7 @@ import (
 	"github.com/firnlog/firn/tiering/objectstore/objectstoretest"
 )
 
-//suite:compat
+//suite:release
 func TestErasureSurvivesAKillAtAnyRequest(t *testing.T) {
 	for _, mode := range []string{ModeAppend, ModeUpsert} {
 		synctest.Test(t, func(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-//suite:compat
+//suite:release
 func TestTheFilesOfAKilledRunAreDeleted(t *testing.T) {
 	for _, mode := range []string{ModeAppend, ModeUpsert} {
 		t.Run(mode, func(t *testing.T) {
