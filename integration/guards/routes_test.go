@@ -15,6 +15,9 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
+
+	"github.com/firnlog/firn/internal/retry"
 )
 
 // routeRow says how to make a route of an HTTP listener work hard.
@@ -135,7 +138,8 @@ func (e endpoint) checkRoutes(t *testing.T, patterns []string, rows []routeRow, 
 func (e endpoint) checkDenial(t *testing.T, row routeRow, line, body string) {
 	const most = 2 << 20 // less than it takes to read the body
 	r := e.call(t, nobody, line, body)
-	if r.allocated > most { // the node's background work counts, too
+	if r.allocated > most {
+		awaitQuiet(t)
 		r = e.call(t, nobody, line, body)
 	}
 	reveals := strings.Contains(r.start, private) && !strings.Contains(line+body, private)
@@ -144,13 +148,26 @@ func (e endpoint) checkDenial(t *testing.T, row routeRow, line, body string) {
 	}
 }
 
+// awaitQuiet waits for the end of the background work that earlier requests have begun, such as the upload after a seal.
+// Its allocations would count as those of the next request.
+func awaitQuiet(t *testing.T) {
+	const period, most = 500 * time.Millisecond, 1 << 20
+	for range 60 {
+		if allocated(func() { retry.Sleep(t.Context(), period) }) < most {
+			return
+		}
+	}
+	t.Fatal("the node keeps allocating without a request")
+}
+
 // checkBounds counts garbage too, and with it the work of the controller and the logs.
 func (e endpoint) checkBounds(t *testing.T, row routeRow, line, body string) reply {
 	const base, perByte, echoes = 8 << 20, 64, 3
 	r := e.call(t, admin, line, body)
 	most := base + row.allocates<<20 + perByte*r.sent
 	if r.allocated > most && (r.status != http.StatusOK || strings.HasPrefix(line, "GET")) {
-		r = e.call(t, admin, line, body) // it changed nothing, and background work may have been counted
+		awaitQuiet(t)
+		r = e.call(t, admin, line, body) // it has changed nothing
 	}
 	report := t.Logf
 	if r.allocated > most || r.received > 256<<10+row.returns<<20+echoes*r.sent {
