@@ -79,18 +79,33 @@ func (s *Settings) resolve(environ []string) error {
 		if strings.HasPrefix(name, properties.ProvidersSetting) {
 			continue
 		}
-		setting, _ := settings.LookupBroker(name)
-		value, err := s.values[name].resolved(setting.Type, providers)
-		if err == nil && setting.Type.IsNumber() {
-			value.text, err = settings.PlainNumber(name, value.text)
-		}
+		value, err := s.values[name].plain(name, providers)
 		s.values[name] = value
 		if err != nil {
 			errs = append(errs, fmt.Errorf("%s: %s: %w", value.origin, name, err))
 			delete(s.values, name)
 		}
 	}
+	s.overridden = map[string]string{}
+	for _, a := range s.replaced {
+		value, err := settingValue{text: a.value}.plain(a.name, providers)
+		if err != nil {
+			continue // without its override, the node would not start
+		}
+		key := settings.Overridden(a.name)
+		s.overridden[key] = strings.TrimSpace(s.overridden[key] + " " + strings.ReplaceAll(value.text, " ", ""))
+	}
 	return errors.Join(errs...)
+}
+
+// plain returns a setting's value without references and units.
+func (v settingValue) plain(name string, providers *properties.Providers) (settingValue, error) {
+	setting, _ := settings.LookupBroker(name)
+	v, err := v.resolved(setting.Type, providers)
+	if err == nil && setting.Type.IsNumber() {
+		v.text, err = settings.PlainNumber(name, v.text)
+	}
+	return v, err
 }
 
 func (v settingValue) resolved(kind settings.Type, providers *properties.Providers) (_ settingValue, err error) {

@@ -14,7 +14,9 @@ import (
 type Settings struct {
 	values   map[string]settingValue // explicitly configured values, by setting name
 	defaults map[string]string       // defaults that depend on other settings or on the machine
-	// overridden has the values that later sources have replaced, by the names that settings.Overridden returns.
+	// replaced has the assignments that a later one has replaced, if the loss of that one could remove records.
+	replaced []assignment
+	// overridden has their resolved values, by the names that settings.Overridden returns.
 	overridden map[string]string
 	notices    []Notice
 	ignored    []string // configured settings that have no effect; see Ignored
@@ -123,22 +125,11 @@ func (s *Settings) accept(a assignment, all []assignment) error {
 		s.values[password] = settingValue{text: strings.TrimSpace(a.value), origin: a.origin, inFile: true}
 		return nil
 	}
-	s.noteOverridden(a)
+	if earlier, exists := s.values[a.name]; exists && slices.Contains(settings.Overridable(), a.name) {
+		s.replaced = append(s.replaced, assignment{name: a.name, value: earlier.text})
+	}
 	s.values[a.name] = settingValue{text: strings.TrimSpace(a.value), origin: a.origin}
 	return nil
-}
-
-// noteOverridden remembers the value that an assignment replaces, if the loss of that assignment could remove records.
-func (s *Settings) noteOverridden(a assignment) {
-	earlier, exists := s.values[a.name]
-	if !exists || !slices.Contains(settings.Overridable(), a.name) {
-		return
-	}
-	if s.overridden == nil {
-		s.overridden = map[string]string{}
-	}
-	key := settings.Overridden(a.name)
-	s.overridden[key] = strings.TrimSpace(s.overridden[key] + " " + strings.ReplaceAll(earlier.text, " ", ""))
 }
 
 // leftBlank reports whether a security setting that needs a value is empty, as container templates leave it. It then
