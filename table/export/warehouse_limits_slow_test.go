@@ -30,6 +30,7 @@ func TestNamesInLowerCaseSurviveMergesAndTypeChanges(t *testing.T) {
 	}
 }
 
+//suite:compat
 func TestWideUpsertsKeepOneRowForAKey(t *testing.T) {
 	w := newKeyedWorld(t, 1)
 	schema, value := wideRecord(601, `"int"`, 7)
