@@ -34,15 +34,16 @@ IN_PROCESS = $(shell $(GO) list ./... | grep -vE '/integration(/|$$)') $(SCENARI
 # What `make race` tests. All of it by default; `make compat` looks where goroutines meet, which is what time allows.
 RACE ?= $(IN_PROCESS)
 RACE_COMPAT := ./broker/coordinator ./broker/purgatory ./broker/replica ./broker/server ./broker/txn
-# Names of tests, or parts of them.
+# Patterns for the names of tests, separated by spaces. Each must match a test that the target runs.
 TESTS ?= .
 # The suite whose slow tests run: gate, compat or release. All three by default.
 SUITE ?=
 # The order of goroutines in fake time. The three suites use 0, and `make explore` others.
 SCHEDULE ?= 0
 
-# $(call packages-with,PATTERN) lists the packages with a line of a test file that starts so.
-packages-with = $(addprefix ./,$(sort $(dir $(shell git grep -l --untracked '^$1' -- '*_test.go'))))
+# $(call packages-with,PATTERN) lists the packages with a line of a test file that starts so. It does not use git, which
+# fails in a source archive and in another user's checkout.
+packages-with = $(addprefix ./,$(sort $(dir $(shell grep -rl --include='*_test.go' '^$1' $(filter-out bin,$(wildcard *))))))
 # The packages whose slow tests run in fake time, so that a lack of CPU cannot fail them. The others have real deadlines.
 # The largest of each kind start first, so that none of them runs alone at the end.
 FAKE_TIME := $(addsuffix /,$(addprefix ./integration/,backup link) $(SCENARIOS) \
@@ -51,9 +52,12 @@ LARGEST := $(patsubst %,./integration/%/,upgrade tables process clients differen
 REAL_TIME = $(LARGEST) $(filter-out $(LARGEST) $(FAKE_TIME) ./integration/faults/,$(call packages-with,//go:build.*integration))
 # $(call slow-packages,PACKAGES,DEFAULT SUITE) leaves out the packages in which no test names another suite that is asked for.
 slow-packages = $(or $(PACKAGES),$(if $(filter-out $2,$(SUITE)),$(filter $(call packages-with,//suite:$(SUITE)),$1),$1))
-# $(call slow-tests,PACKAGES,FLAGS) gives go test the packages, and lets integration/suite choose among their tests.
-slow-tests = $(if $(filter-out .,$(value TESTS)),$(call require-tests,$1,$(value TESTS))) -vet=off -count=1 -timeout 60m \
-	-exec '$(BIN)/suite -suite=$(SUITE) -tests=$(value TESTS) -root=$(CURDIR) $2' $1 $(ARGS)
+# $(call slow-tests,PACKAGES,BUILD FLAGS,SUITE FLAGS) lets integration/suite choose among the tests of the packages. It
+# first checks that there is something to run, because go test would report nothing as a success.
+slow-tests = $(BIN)/suite -suite=$(SUITE) '-tests=$(value TESTS)' $3 \
+	  -check $$($(GO) list -e -find -tags integration -f '{{.Dir}}' $1); \
+	$(GO) test $2 -vet=off -count=1 -timeout 60m \
+	  -exec '$(BIN)/suite -suite=$(SUITE) "-tests=$(value TESTS)" -root=$(CURDIR) $3' $1 $(ARGS)
 # Reads file names, and prints the names of their tests.
 TEST_NAMES := xargs grep -ohE '^func (Test|Fuzz|Example)[[:alnum:]_]*' | cut -c 6- | sort -u
 
@@ -140,12 +144,12 @@ suite:
 # They share the build of the simulation.
 .PHONY: scenarios
 scenarios: suite ## run the slow tests in fake time (PACKAGES= TESTS=pattern SUITE= SCHEDULE= ARGS=-v)
-	@flags=$$($(SIMULATE) -print-build-flags); $(GO) test $$flags \
-	  $(call slow-tests,$(call slow-packages,$(FAKE_TIME),gate),-fake-time -schedule=$(SCHEDULE) -cpu-log=$(CPU_LOG))
+	@flags=$$($(SIMULATE) -print-build-flags); \
+	  $(call slow-tests,$(call slow-packages,$(FAKE_TIME),gate),$$flags,-fake-time -schedule=$(SCHEDULE) -cpu-log=$(CPU_LOG))
 
 .PHONY: real-time
 real-time: build suite $(if $(filter gate,$(SUITE)),,versitygw gopeers) ## run the other slow tests, with real processes and clients (PACKAGES= TESTS= SUITE=; FIRN_CI=1 fails on a missing tool)
-	@$(GO) test -tags integration $(call slow-tests,$(call slow-packages,$(REAL_TIME),compat))
+	@$(call slow-tests,$(call slow-packages,$(REAL_TIME),compat),-tags integration)
 
 .PHONY: integration
 integration: real-time scenarios ## run the slow tests of all three suites
@@ -167,12 +171,10 @@ FAULTS = $(GO) test -tags integration -count=1 -v ./integration/faults
 faults: build python ## test three processes under packet loss, SIGSTOP, and hung or full disks; needs root, ip and strace
 	$(FAULTS) -timeout 15m
 
-# Under the race detector the first takes six minutes, and TestOutageFillsDisk covers the same code. The second needs
-# several processors. The third counts bytes, to which the detector adds.
-RACE_SKIP := TestOutageLastsAnHour TestPassesRunInTheBackground TestAChangeCostsNoMoreInALargeCluster
+# The first needs several processors. The second counts bytes, to which the race detector adds.
+RACE_SKIP := TestPassesRunInTheBackground TestAChangeCostsNoMoreInALargeCluster
 
-# With several processors the detector of Go 1.26 crashes: two of them may fire timers of one synctest bubble at once, and
-# share the detector's state for that. It finds races with one processor, too.
+# The tests get one processor, and internal/system/lowpriority adds none under the detector. It finds races that way, too.
 .PHONY: race
 race: ## run tests with the race detector (RACE=packages TESTS=names); needs a C compiler
 	CGO_ENABLED=1 $(GO) test -race -tags integration -vet=off -cpu 1 -timeout 35m -skip '^($(subst $() ,|,$(RACE_SKIP)))$$' \
@@ -182,7 +184,7 @@ race: ## run tests with the race detector (RACE=packages TESTS=names); needs a C
 race-sample: SUITE := race
 race-sample: suite ## run the tests of whole nodes, and the scenarios with //suite:race, with the race detector
 	$(MAKE) race RACE="./node ./metastore/raftlog ./integration"
-	CGO_ENABLED=1 $(GO) test -race -tags integration -cpu 1 $(call slow-tests,$(call slow-packages,$(FAKE_TIME)))
+	export CGO_ENABLED=1; $(call slow-tests,$(call slow-packages,$(FAKE_TIME)),-race -tags integration -cpu 1)
 
 BREAKAGES := $(shell sed -n 's/.*chosen == "\(.*\)"/\1/p' internal/breakage/enabled.go)
 # A variable that is set becomes a flag of the runner, which has the defaults. docs/internals/simulation.md describes them.
@@ -229,7 +231,7 @@ lint: $(TOOLS)/golangci-lint ## run gofmt, go vet and golangci-lint
 # Checks the test names in the targets that CI does not run.
 .PHONY: test-patterns
 test-patterns:
-	$(call require-tests,./integration/tiered ./compaction ./node,$(RACE_SKIP))
+	$(call require-tests,./compaction ./node,$(RACE_SKIP))
 	$(MAKE) --dry-run $(LONG_PARTS) soak references released-data >/dev/null
 
 .PHONY: clean

@@ -6,5 +6,5 @@
 //
 // Each test in fake time gets a process of its own, with a schedule of the runtime overlay. So nothing that another
 // test has left in a cache can change its result, and it runs alike alone and among the others.
-// It never skips a test by its result or its duration.
+// With -check it only fails if there is nothing to run. It never skips a test by its result or its duration.
 package main

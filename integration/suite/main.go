@@ -9,23 +9,26 @@ import (
 	"os"
 	"regexp"
 	"slices"
+	"strings"
 )
 
-// options are the flags of the command, and the test binary with the arguments that go test has for it.
+// options are the flags of the command, and its other arguments.
 type options struct {
 	suite    string
-	tests    *regexp.Regexp
+	tests    []*regexp.Regexp // a name must match one of them
+	check    bool
 	fakeTime bool
 	schedule uint64
 	cpuLog   string
 	root     string
-	binary   []string
+	binary   []string // the test binary and its arguments, or with -check the directories of packages
 }
 
 func parse(arguments []string) (o options, err error) {
 	flags := flag.NewFlagSet("suite", flag.ContinueOnError)
 	flags.StringVar(&o.suite, "suite", "", "gate, compat, release or race; by default all tests")
-	pattern := flags.String("tests", "", "a pattern that the names of the tests must match")
+	patterns := flags.String("tests", "", "patterns for the names of the tests, separated by spaces")
+	flags.BoolVar(&o.check, "check", false, "only check that each pattern chooses a test in the given directories")
 	flags.BoolVar(&o.fakeTime, "fake-time", false, "the tests run in fake time, and the binary has the runtime overlay")
 	flags.Uint64Var(&o.schedule, "schedule", 0, "the order of goroutines in fake time; 0 is the one that Go prefers")
 	flags.StringVar(&o.cpuLog, "cpu-log", "", "a file to which the CPU time of each test in fake time is appended")
@@ -35,13 +38,21 @@ func parse(arguments []string) (o options, err error) {
 	}
 	o.binary = flags.Args()
 	switch {
-	case len(o.binary) == 0:
+	case len(o.binary) == 0 && !o.check:
 		return o, errors.New("no test binary: pass this command to go test -exec")
 	case !slices.Contains([]string{"", gate, compat, release, race}, o.suite):
 		return o, fmt.Errorf("SUITE must be gate, compat, release or race, not %q", o.suite)
+	case strings.Contains(*patterns, "/"):
+		return o, fmt.Errorf("TESTS must name whole tests, not subtests as in %q", *patterns)
 	}
-	o.tests, err = regexp.Compile(*pattern)
-	return o, err
+	for pattern := range strings.FieldsSeq(cmp.Or(strings.TrimSpace(*patterns), ".")) {
+		compiled, err := regexp.Compile(pattern)
+		if err != nil {
+			return o, fmt.Errorf("read TESTS: %w", err)
+		}
+		o.tests = append(o.tests, compiled)
+	}
+	return o, nil
 }
 
 func main() {
@@ -55,6 +66,9 @@ func run(arguments []string, out io.Writer) error {
 	o, err := parse(arguments)
 	if err != nil {
 		return err
+	}
+	if o.check {
+		return o.requireTests(o.binary)
 	}
 	tests, err := slowTests(".")
 	if err != nil {
@@ -71,6 +85,24 @@ func run(arguments []string, out io.Writer) error {
 	return o.runTogether(names, out)
 }
 
+// requireTests fails unless each pattern chooses a test in one of the directories.
+func (o options) requireTests(directories []string) error {
+	var names []string
+	for _, directory := range directories {
+		tests, err := slowTests(directory)
+		if err != nil {
+			return err
+		}
+		names = append(names, o.choose(tests)...)
+	}
+	for _, pattern := range o.tests {
+		if !slices.ContainsFunc(names, pattern.MatchString) {
+			return fmt.Errorf("no slow test of these packages matches SUITE=%s TESTS='%v'", o.suite, pattern)
+		}
+	}
+	return nil
+}
+
 // choose returns the names of the tests that the options ask for.
 func (o options) choose(tests []test) (names []string) {
 	byDefault := compat
@@ -79,7 +111,7 @@ func (o options) choose(tests []test) (names []string) {
 	}
 	for _, t := range tests {
 		inSuite := o.suite == "" || o.suite == cmp.Or(t.suite, byDefault) || o.suite == race && t.race
-		if inSuite && o.tests.MatchString(t.name) {
+		if inSuite && slices.ContainsFunc(o.tests, func(p *regexp.Regexp) bool { return p.MatchString(t.name) }) {
 			names = append(names, t.name)
 		}
 	}

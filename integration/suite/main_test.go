@@ -1,6 +1,7 @@
 package main
 
 import (
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -86,6 +87,31 @@ func TestFailedScenarioPrintsItsCommandAndTheOthersStillRun(t *testing.T) {
 	times, err := os.ReadFile(log)
 	if err != nil || !strings.HasSuffix(string(times), " s  p TestEarly\n") {
 		t.Errorf("the CPU log has %q, %v", times, err)
+	}
+}
+
+func TestChoiceWithoutATestIsRejected(t *testing.T) {
+	directory := t.TempDir()
+	for name, text := range map[string]string{"slow_test.go": slowFile, "quick_test.go": "package p\nfunc TestQuick() {}"} {
+		if err := os.WriteFile(filepath.Join(directory, name), []byte(text), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for name, c := range map[string]struct {
+		arguments []string
+		accepted  bool
+	}{
+		"one of two packages has tests": {[]string{t.TempDir(), directory}, true},
+		"two patterns match":            {[]string{"-tests=Plain Long", directory}, true},
+		"one of two is misspelled":      {[]string{"-tests=Plain Lung", directory}, false},
+		"the test is quick":             {[]string{"-tests=Quick", directory}, false},
+		"the test is in another suite":  {[]string{"-tests=Long", "-suite=gate", directory}, false},
+		"it names a subtest":            {[]string{"-tests=Long|Plain/case", directory}, false},
+		"there is no package":           {nil, false},
+	} {
+		if err := run(append([]string{"-check"}, c.arguments...), io.Discard); (err == nil) != c.accepted {
+			t.Errorf("%s: got %v", name, err)
+		}
 	}
 }
 
