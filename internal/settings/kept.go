@@ -43,6 +43,9 @@ func (k Kept) Origin() string {
 	return "an earlier value of broker " + k.From
 }
 
+// fromDisaster reports whether a restore or a quorum recovery has pinned the value.
+func (k Kept) fromDisaster() bool { return k.From == FromRestore || k.From == FromRecovery }
+
 // KeptKeys returns the keys of BrokerLayers.Defaults that record the default of one of Removing.
 func KeptKeys(name string) (value, from string) {
 	return keptPrefix + DefaultOf(name), keptFromPrefix + DefaultOf(name)
@@ -163,7 +166,7 @@ func (r Removal) record(name string) (next Kept, needed bool) {
 			return broker.Settings == nil || RemovesMore(name, own, value)
 		}
 	}
-	if (last.From == FromRestore || last.From == FromRecovery) && slices.ContainsFunc(r.brokers(), lacks(last.Value)) {
+	if last.fromDisaster() && slices.ContainsFunc(r.brokers(), lacks(last.Value)) {
 		return Kept{Value: r.statedOr(name, last.Value), From: last.From}, true
 	}
 	// The built-in default cannot disappear, and a dynamic default is deleted only by name.
@@ -194,7 +197,7 @@ func (r Removal) record(name string) (next Kept, needed bool) {
 }
 
 // statedOr returns the value in effect among the brokers that state one, or pin if none does. The built-in default of
-// the others must not be pinned: a broker has it until it publishes its settings, and it cannot disappear.
+// the others must not be pinned: it cannot disappear, and would outlast a shorter line that they get later.
 func (r Removal) statedOr(name, pin string) string {
 	r.Brokers = slices.DeleteFunc(slices.Clone(r.Brokers), func(broker RemovingBroker) bool {
 		_, stated := r.valueOf(broker, name)

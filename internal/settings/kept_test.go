@@ -33,6 +33,10 @@ func TestOnlyAStatementShortensADefault(t *testing.T) {
 		"it had the built-in default":  {"retention.bytes", []string{"-", "restore", "?", "5"}, "-1", FromRestore},
 		"a short pin meets a start":    {"retention.ms", []string{"5", "restore", "?", "5"}, "5", ""},
 		"it meets one slow broker":     {"retention.ms", []string{"5 5", "restore", "5 ?", "5 5"}, "5", ""},
+		"no broker has published yet":  {UndoMs, []string{"5", "restore", "?"}, "5", ""},
+		"one broker has not published": {"retention.ms", []string{"5 5", "restore", "5 ?"}, "5", ""},
+		"it meets an empty file":       {"retention.ms", []string{"5 5", "restore", "- ?"}, week, ""},
+		"that file gets the line":      {"retention.ms", []string{"5 5", "restore", "- 4", "5 5"}, "5", ""},
 		"it meets a longer line":       {"retention.ms", []string{"5 5", "restore", "-1 4", "- 4"}, "-1", FromRestore},
 		"the files catch up":           {"retention.ms", []string{"-1", "restore", "5", "-1", "5"}, "5", ""},
 		"compaction stays the default": {"cleanup.policy", []string{"compact", "-"}, "compact", "1"},
@@ -62,6 +66,21 @@ func TestOnlyAStatementShortensADefault(t *testing.T) {
 		}
 		if got := topicValue(test.setting, nil, layers.Lookup); got != test.want || from != test.from {
 			t.Errorf("%s: %q kept from %q, want %q from %q", name, got, from, test.want, test.from)
+		}
+	}
+}
+
+// A restored node publishes nothing until other voters have joined it, which may take long.
+func TestARestoredNodeHasThePreviousDefaultsBeforeItPublishes(t *testing.T) {
+	const undo = DefaultUndoMs + "="
+	for _, from := range []string{FromRestore, FromRecovery} {
+		for file, want := range map[string]string{undo + "4": "5", undo + "5": "5", undo + "6": "6"} {
+			pinned := Pin(nil, map[string]string{DefaultUndoMs: "5"}, from)
+			cluster := Cluster{Nodes: []Node{{ID: 1}}, Defaults: pinned}
+			layers := cluster.Apply(BrokerLayers{Static: fileOf(file), Defaults: pinned}, true)
+			if got := topicValue(UndoMs, nil, layers.Lookup); got != want {
+				t.Errorf("%s, %s: got %s, want %s", from, file, got, want)
+			}
 		}
 	}
 }

@@ -66,7 +66,8 @@ func keepingMore(name, a, b string) string {
 // with 1h, 1h and nothing give -1, and brokers with 1h, 1h and 1h give 1h.
 //
 // Nobody states anything when the origin of the recorded value is gone: a broker that was unregistered, or the cluster
-// before a restore. The value is then pinned, and replaces stated values too.
+// before a restore. The value is then pinned, and replaces stated values too. After a restore or a quorum recovery, it
+// is also the value of each broker that has not published its settings yet.
 type Removal struct {
 	Brokers        []RemovingBroker
 	DynamicDefault map[string]string
@@ -127,7 +128,9 @@ func (r Removal) value(name string) (agreed string) {
 	pinned := !slices.ContainsFunc(r.Brokers, func(broker RemovingBroker) bool { return broker.ID == kept.From })
 	for i, broker := range r.brokers() {
 		value, stated := r.valueOf(broker, name)
-		if recorded && (!stated || pinned || kept.hid(broker, name)) && RemovesMore(name, value, kept.Value) {
+		awaited := kept.fromDisaster() && broker.Settings == nil && !stated
+		replaceable := !stated || pinned || kept.hid(broker, name)
+		if recorded && (awaited || replaceable && RemovesMore(name, value, kept.Value)) {
 			value = kept.Value
 		}
 		if i == 0 {
@@ -149,7 +152,7 @@ func (r Removal) Apply(layers BrokerLayers) BrokerLayers {
 		if own, _ := RemovingValue(name, nil, layers.Lookup); own != values[setting] {
 			layers.Agreed[setting] = values[setting]
 		}
-		if kept, recorded := KeptIn(r.Defaults, name); recorded && values[setting] != unkept[setting] {
+		if kept, recorded := KeptIn(r.Defaults, name); recorded && RemovesMore(name, unkept[setting], values[setting]) {
 			kept.Value, kept.Instead = values[setting], unkept[setting]
 			layers.Kept = append(layers.Kept, kept)
 		}
