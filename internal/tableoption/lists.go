@@ -17,27 +17,66 @@ func items(list string) ([]string, error) {
 	return slices.Concat(lines...), err
 }
 
+// typeNames lists the types of ParseTypes for messages.
+const typeNames = "boolean, long, double, decimal(DIGITS,SCALE), date, timestamp, text or json"
+
+// maxDecimalDigits is the highest precision of a decimal in Iceberg.
+const maxDecimalDigits = 38
+
 // ParseTypes parses a list of FIELD=TYPE into a map from field to type. The types are converted to the names that
-// package table/columns uses.
+// package table/columns uses, and a decimal has the form decimal(12,2).
 func ParseTypes(list string) (map[string]string, error) {
-	known := map[string]string{
-		"boolean": "boolean", "long": "long", "double": "double", "timestamp": "timestamp", "string": "string",
-		"json": "json", "text": "string", "number": "double", // text and number are the names in `firn import`
-	}
 	types := map[string]string{}
 	all, err := items(list)
-	for _, item := range all {
+	for i := 0; i < len(all); i++ {
+		item := all[i]
 		at := strings.LastIndexByte(item, '=')
-		field, kind := strings.TrimSpace(item[:max(at, 0)]), known[strings.ToLower(strings.TrimSpace(item[at+1:]))]
+		if name := item[at+1:]; strings.Contains(name, "(") && !strings.Contains(name, ")") && i+1 < len(all) {
+			i++ // the comma of a decimal does not end the item
+			item += "," + all[i]
+		}
+		field := strings.TrimSpace(item[:max(at, 0)])
+		kind, invalid := parseType(item[at+1:])
 		switch {
+		case invalid != nil:
+			return nil, fmt.Errorf("%q: %w", item, invalid)
 		case field == "" || kind == "":
-			return nil, fmt.Errorf("%q is not FIELD=TYPE with the type boolean, long, double, timestamp, text or json", item)
+			return nil, fmt.Errorf("%q is not FIELD=TYPE with the type %s", item, typeNames)
 		case cmp.Or(types[field], kind) != kind:
 			return nil, fmt.Errorf("field %s has two types", field)
 		}
 		types[field] = kind
 	}
 	return types, err
+}
+
+// parseType returns the canonical name of a type, or "" if it is unknown.
+func parseType(name string) (string, error) {
+	switch name = strings.ToLower(strings.TrimSpace(name)); name {
+	case "boolean", "long", "double", "date", "timestamp", "string", "json":
+		return name, nil
+	case "text": // text and number are the names in `firn import`
+		return "string", nil
+	case "number":
+		return "double", nil
+	}
+	if !strings.HasPrefix(name, "decimal") {
+		return "", nil
+	}
+	name = strings.ReplaceAll(name, " ", "")
+	if _, _, valid := ParseDecimal(name); !valid {
+		return "", fmt.Errorf("write decimal(DIGITS,SCALE), such as decimal(12,2), with 1 to %d digits in all, of which "+
+			"SCALE follow the point", maxDecimalDigits)
+	}
+	return name, nil
+}
+
+// ParseDecimal parses a decimal type as ParseTypes returns it.
+func ParseDecimal(name string) (precision, scale int, valid bool) {
+	const format = "decimal(%d,%d)"
+	_, err := fmt.Sscanf(name, format, &precision, &scale)
+	return precision, scale, err == nil && name == fmt.Sprintf(format, precision, scale) &&
+		0 <= scale && max(scale, 1) <= precision && precision <= maxDecimalDigits
 }
 
 // ParseProperties parses a list of NAME=VALUE table properties. An empty value is kept in the result, and means that

@@ -60,7 +60,8 @@ func All() []Option {
 		Help: "whether upserts write position delete files, or rewrite the data files",
 	}, {
 		Name: Types, Check: checkWith(ParseTypes), List: true,
-		Help: "`FIELD=TYPE`,… sets the type of a new inferred column: boolean, long, double, timestamp, text or json",
+		Help: "`FIELD=TYPE`,… sets the type of a new inferred column, and converts other values to it if that is exact: " +
+			typeNames,
 	}, {
 		Name: Bytes, Choices: []string{"text", "binary"},
 		Help: "the type of keys and raw values, which the first records decide otherwise; binary leaves keys with a " +

@@ -34,3 +34,17 @@ func TestPropertiesCannotRedirectOrDamageATable(t *testing.T) {
 		}
 	}
 }
+
+func TestTheCommaOfADecimalDoesNotEndItsItem(t *testing.T) {
+	got, err := ParseTypes(`a=decimal(12,2),f(x)=date, b = Decimal(38, 38),"c=decimal(1,0)",d=decimal(5," 1)"`)
+	want := "map[a:decimal(12,2) b:decimal(38,38) c:decimal(1,0) d:decimal(5,1) f(x):date]"
+	if err != nil || fmt.Sprint(got) != want {
+		t.Errorf("%v, %v", got, err)
+	}
+	for _, list := range strings.Fields(`a=decimal a=decimal(12) a=decimal(12 a=decimal(39,2) a=decimal(2,3) a=decimal(0,0)
+		a=decimal(5,-1) a=decimal(5,1)x a=decimal(5,b=long`) {
+		if _, err := ParseTypes(list); err == nil || !strings.Contains(err.Error(), "such as decimal(12,2)") {
+			t.Errorf("%s: %v", list, err)
+		}
+	}
+}

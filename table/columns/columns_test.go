@@ -250,7 +250,7 @@ func TestDeclaredTypesOverrideTheSample(t *testing.T) {
 		{nil, "a=long,a.b=long", "a has the type long, so it has no column a.b", nil},
 		{nil, "a.a.a.a.a.a.a.a.a.a=long", "a.a.a.a.a.a.a.a.a.a is nested more than 8 levels deep", nil},
 		{nil, "a=long,a=double", "field a has two types", nil},
-		{nil, "double", `"double" is not FIELD=TYPE with the type boolean, long, double, timestamp, text or json`, nil},
+		{nil, "double", `"double" is not FIELD=TYPE with the type boolean, long, double, decimal(DIGITS,SCALE), date, timestamp, text or json`, nil},
 	} {
 		if c.schema == nil {
 			c.schema = Typed(String)

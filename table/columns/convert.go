@@ -21,6 +21,8 @@ func (r *Rows) convert(n *node, value []byte) (bits uint64, fits bool) {
 		return r.keep(value), true
 	case n.kind == String:
 		return r.keep(text), true
+	case n.kind == Boolean:
+		return bit(string(text) == "true"), string(text) == "true" || string(text) == "false"
 	case n.kind == LocalTimestamp:
 		return r.localTime(string(text) + "T00:00:00")
 	case n.utc:

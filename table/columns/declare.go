@@ -11,7 +11,8 @@ import (
 // elementPath is appended to the path of a list to name its elements.
 const elementPath = "[]"
 
-// ParseTypes parses a comma-separated list of FIELD=TYPE pairs.
+// ParseTypes parses a comma-separated list of FIELD=TYPE pairs. A decimal's Type includes its precision and scale, as
+// in decimal(12,2), so it is valid only for Sample.Declare.
 func ParseTypes(list string) (map[string]Type, error) {
 	names, err := tableoption.ParseTypes(list)
 	types := map[string]Type{}
@@ -24,7 +25,7 @@ func ParseTypes(list string) (map[string]Type, error) {
 // Declare fixes the type of the column that Extend creates for a field, regardless of the sampled values. Call it after
 // SeeFields. field is a path such as a.b or items[].price; [] may be omitted between two names. Declare fails if the
 // type conflicts with schema or with an earlier call. known reports whether the field occurs in schema or in the
-// sample.
+// sample. The field's column, new or not, becomes Mixed.
 func (s *Sample) Declare(schema Schema, field string, kind Type) (known bool, err error) {
 	place, children := &s.root, schema
 	place.declared = Struct
@@ -52,7 +53,7 @@ func (s *Sample) Declare(schema Schema, field string, kind Type) (known bool, er
 			place, rest, at = place.add(name), rest[len(name):], children.indexOf(name)
 		}
 		if known = at >= 0 && at < len(children); known {
-			place.declared, children = children[at].Type, children[at].Children
+			place.declared, children = children[at].declaredAs(kind), children[at].Children
 		} else {
 			children = nil
 		}
@@ -68,6 +69,31 @@ func (s *Sample) Declare(schema Schema, field string, kind Type) (known bool, er
 	}
 	place.declared = kind
 	return known || place.visited, nil
+}
+
+// declaredAs returns the column's type in the form of ParseTypes. A decimal that the table's owner has widened still
+// has the type wanted.
+func (c *Column) declaredAs(wanted Type) Type {
+	if c.Type != Decimal {
+		return c.Type
+	}
+	if w := wanted.column(); w.Type == Decimal && w.Scale == c.Scale && w.Precision <= c.Precision {
+		return wanted
+	}
+	return Type(fmt.Sprintf("%s(%d,%d)", Decimal, c.Precision, c.Scale))
+}
+
+// column returns an unnamed column for a type in the form of ParseTypes.
+func (t Type) column() Column {
+	if precision, scale, isDecimal := tableoption.ParseDecimal(string(t)); isDecimal {
+		return Column{Type: Decimal, Precision: precision, Scale: scale}
+	}
+	return Column{Type: t}
+}
+
+// converts reports whether the shape's column converts values of other types, because its own type was declared.
+func (s *shape) converts() bool {
+	return s.declared != "" && s.declared != Struct && s.declared != List && s.declared != JSON
 }
 
 // firstName returns the first member name of a field path. Since a name may itself contain dots, it prefers the longest

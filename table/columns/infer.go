@@ -54,8 +54,9 @@ func (s *shape) extend(known Schema, room *int, reserved []string) Schema {
 	return schema
 }
 
-// grow adds newly seen members to the structs within a column.
+// grow adds newly seen members to the structs within a column, and makes its declared leaves Mixed.
 func (s *shape) grow(column Column, room *int) Column {
+	column.Mixed = column.Mixed || s.converts()
 	switch {
 	case column.Type == Struct && (s.declared != "" || !s.isMap()):
 		column.Children = s.extend(column.Children, room, nil)
@@ -71,7 +72,8 @@ func (s *shape) column(room *int) (column Column, typed bool) {
 	if s.declared == "" && (len(s.seen) == 0 || *room <= 0) {
 		return column, false
 	}
-	column.Type = s.columnType()
+	column = s.columnType().column()
+	column.Mixed = s.converts()
 	switch column.Type {
 	case Struct:
 		column.Children = s.extend(nil, room, nil)

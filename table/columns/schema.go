@@ -22,7 +22,7 @@ const (
 	List      Type = "list" // its one child is the element
 )
 
-// The types that are never inferred from a sample, but come from a schema.
+// The types that are never inferred from a sample, but come from a schema. Users can also declare Decimal and Date.
 const (
 	Float          Type = "float"
 	Decimal        Type = "decimal"
@@ -83,8 +83,8 @@ type Column struct {
 	// Owned marks a column that the table's owner created outside firn. It is never replaced, and is widened only to
 	// follow a record's schema, not to fit observed values.
 	Owned bool `json:"owned,omitempty"`
-	// Mixed marks a column whose field has had several declared types. It accepts any scalar that converts to its type
-	// without loss.
+	// Mixed marks a column whose field has had several types in its schemas, or whose type the user has declared. It
+	// accepts any scalar that converts to its type without loss.
 	Mixed bool `json:"mixed,omitempty"`
 	// BytesOrText marks a field that has been declared both as bytes and as a string. The two cannot be told apart in the
 	// JSON of the "other" column.

@@ -340,6 +340,23 @@ func TestMisfitsAreReportedAndTypesCanBeDeclared(t *testing.T) {
 	c.export("t --to new --schema infer --types price=money", cli.ExitUsage, "FIELD=TYPE")
 }
 
+func TestPlainFilesGetDecimalsDatesAndConvertedValues(t *testing.T) {
+	c := start(t)
+	c.produce(c.client, 0, `{"amount":"19.99","due":"1970-01-03","zip":10341}`)
+	c.export("t --to out --schema infer -f json --types amount=decimal(12,2),due=date --types zip=text", 0, `"misfits": []`)
+	type row struct {
+		Amount int64  `parquet:"amount,optional,decimal(2:12)"`
+		Due    int32  `parquet:"due,optional,date"`
+		Zip    string `parquet:"zip,optional"`
+	}
+	names, _ := filepath.Glob("out/*.parquet")
+	rows, err := parquet.ReadFile[row](names[0])
+	if want := []row{{1999, 2, "10341"}}; err != nil || !slices.Equal(rows, want) {
+		t.Errorf("got %v, %v, want %v", rows, err, want)
+	}
+	c.export("t --to new --schema infer --types amount=decimal(39,2)", cli.ExitUsage, "1 to 38 digits")
+}
+
 func TestTheTypesThatAReportSuggestsAreAccepted(t *testing.T) {
 	c := start(t)
 	c.produce(c.client, 0, `{"l":[{"a":1}],"list":1,"p":1,"a,b":1}`)
