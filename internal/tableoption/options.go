@@ -67,7 +67,7 @@ func All() []Option {
 		Help: "the type of keys and raw values, which the first records decide otherwise; binary leaves keys with a " +
 			"schema id unchanged",
 	}, {
-		Name: TimeOfDay, Initial: "time", Choices: []string{"time", "text"},
+		Name: TimeOfDay, Initial: "text", Choices: []string{"time", "text"},
 		Help: "the column type for time-of-day fields; Spark cannot read a table that has the type time",
 	}, {
 		Name: Compression, Initial: "zstd", Choices: []string{"zstd", "snappy", "gzip", "none"},

@@ -37,7 +37,8 @@ type Layout struct {
 	// NamedRegistry is true once the user has named a schema registry for a run. Later runs must then not default to the
 	// cluster's built-in registry.
 	NamedRegistry bool `json:"named_registry,omitempty"`
-	// TimeOfDay is "text" to store time-of-day fields as strings. By default their columns have the type time.
+	// TimeOfDay is "text" to store time-of-day fields as strings, and "time" to give them that type. See Plan.timesAsText
+	// for the default.
 	TimeOfDay string `json:"time_of_day,omitempty"`
 	// MaxMisfits is the number of misfits (values that do not fit their columns) that the user accepts. Empty means 0, and
 	// -1 means no limit.

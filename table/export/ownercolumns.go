@@ -36,7 +36,7 @@ func markOwned(schema columns.Schema) {
 // bindFields prepares the fields of a sample for the plan's layout, and matches them to the columns that the table's
 // owner has created.
 func (p *Plan) bindFields(seen *sampled) {
-	if p.Layout.TimeOfDay == timeAsText {
+	if p.timesAsText() {
 		seen.fields = seen.fields.TimesAsText()
 	}
 	switch {
@@ -46,6 +46,15 @@ func (p *Plan) bindFields(seen *sampled) {
 	default:
 		p.Columns = p.Columns.Bind(seen.fields)
 	}
+}
+
+// timesAsText reports whether time-of-day fields are stored as strings. By default they are, so that Spark can read the
+// table, unless it already has a column of the type time.
+func (p *Plan) timesAsText() bool {
+	if p.Layout.TimeOfDay != "" {
+		return p.Layout.TimeOfDay == timeAsText
+	}
+	return !slices.ContainsFunc(p.Columns.Places(), func(c columns.Place) bool { return c.Type == columns.TimeOfDay })
 }
 
 // neededFields returns the columns that a table must have for a plan. A plan without records keeps all existing

@@ -54,7 +54,7 @@ func TestARecordWithoutARequiredValueIsADeadLetter(t *testing.T) {
 }
 
 func TestAvroFillsTheOwnersUUIDAndTimesCanBeText(t *testing.T) {
-	for kind, want := range map[string]string{"": "32400500000", timeAsText: "09:00:00.5"} {
+	for kind, want := range map[string]string{"time": "32400500000", timeAsText: "09:00:00.5", "": "09:00:00.5"} {
 		w := newTableWorld(t, 1)
 		encode := w.useRegistry().Avro("t-value", typedtest.Record(`{"name":"ID","type":"string"},`+
 			`{"name":"opens","type":{"type":"int","logicalType":"time-millis"}}`))
@@ -64,7 +64,7 @@ func TestAvroFillsTheOwnersUUIDAndTimesCanBeText(t *testing.T) {
 			w.export()
 		}
 		w.checkJoined(map[string]string{"id": "aaaabbccddjjjjjj aaaabbccddjjjjjj", "opens": want + " " + want, "other": ""})
-		w.checkNoted("Spark cannot read", kind == "")
+		w.checkNoted("Spark cannot read", kind == "time")
 	}
 }
 
@@ -110,11 +110,67 @@ func TestAnExistingTimeColumnBecomesTextInItsPartitions(t *testing.T) {
 	w.request.Layout.PartitionBy = "n"
 	encode := w.useRegistry().Avro("t-value", typedtest.Record(`{"name":"n","type":"int"},`+
 		`{"name":"opens","type":{"type":"int","logicalType":"time-millis"}}`))
-	for n, kind := range []string{"", timeAsText} {
+	for n, kind := range []string{"time", timeAsText} {
 		w.request.Layout.TimeOfDay = kind
 		w.add(0, encode(fields{"n": n, "opens": 32400500}))
 		w.export()
 	}
 	w.checkJoined(map[string]string{"opens": "09:00:00.5 09:00:00.5", "other": ""})
 	same(t, w.partitions(), []string{"0: 1", "1: 1"})
+}
+
+const timeOfDayField = `{"name":"opens","type":{"type":"int","logicalType":"time-millis"}}`
+
+func TestANewDestinationStoresATimeOfDayAsText(t *testing.T) {
+	for _, plain := range []bool{false, true} {
+		w := newTableWorld(t, 1)
+		w.plain = plain
+		w.add(0, w.useRegistry().Avro("t-value", typedtest.Record(timeOfDayField))(fields{"opens": 32400500}))
+		w.export()
+		var got []string
+		for _, file := range w.files(".parquet") {
+			for _, row := range rowsOf[struct {
+				Opens string `parquet:"opens,optional"`
+			}](t, file) {
+				got = append(got, row.Opens)
+			}
+		}
+		same(t, got, []string{"09:00:00.5"})
+		w.checkNoted("Spark cannot read", false)
+	}
+}
+
+// Release 0.8 stored the option only if the user had set it.
+func TestATableWithoutTheOptionKeepsItsTimeColumns(t *testing.T) {
+	w := newTableWorld(t, 1)
+	record := w.useRegistry().Avro("t-value", typedtest.Record(timeOfDayField))(fields{"opens": 32400500})
+	w.request.Layout.TimeOfDay = "time"
+	w.add(0, record)
+	w.export()
+	layout := layoutOf(w.table())
+	layout.TimeOfDay, w.request.Layout.TimeOfDay = "", ""
+	_, err := iceberg.WithProperties(t.Context(), catalogOf(w.bucket), w.table(), layout.stored())
+	must(t, err)
+	w.add(0, record)
+	w.export()
+	w.checkJoined(map[string]string{"opens": "32400500000 32400500000", "other": ""})
+}
+
+func TestTheOwnersTimeColumnIsFilledByDefault(t *testing.T) {
+	for _, schema := range []string{SchemaRegistry, SchemaConnect} {
+		w := newTableWorld(t, 1)
+		record := `{"schema":{"type":"struct","fields":[{"field":"opens","type":"int64",` +
+			`"name":"io.debezium.time.MicroTime"}]},"payload":{"opens":32400500000}}`
+		if schema == SchemaRegistry {
+			record = w.useRegistry().Avro("t-value", typedtest.Record(timeOfDayField))(fields{"opens": 32400500})
+		}
+		w.request.Layout.Schema = schema
+		w.createAsOwner(iceberg.Field{Name: "opens", Type: iceberg.Time})
+		for range 2 {
+			w.add(0, record)
+			w.export()
+		}
+		w.checkJoined(map[string]string{"opens": "32400500000 32400500000", "other": ""})
+		w.checkColumn("opens_2", "missing")
+	}
 }

@@ -40,7 +40,8 @@ func (s *sampledTypes) seeType(record *columns.Record) {
 }
 
 // versions returns the fields of each schema.
-func (s *sampledTypes) versions(l Layout) (versions []columns.Schema) {
+func (s *sampledTypes) versions(p *Plan) (versions []columns.Schema) {
+	l, timesAsText := p.Layout, p.timesAsText()
 	if l.Schema == SchemaInfer {
 		return nil
 	}
@@ -51,7 +52,7 @@ func (s *sampledTypes) versions(l Layout) (versions []columns.Schema) {
 		} else {
 			fields = t.json.Children
 		}
-		if l.TimeOfDay == timeAsText {
+		if timesAsText {
 			fields = fields.TimesAsText()
 		}
 		versions = append(versions, l.withoutExcluded(fields))

@@ -112,7 +112,7 @@ func (e *Export) follow(ctx context.Context, plan *Plan, seen *sampled, evidence
 	followed columns.Schema, failure error,
 ) {
 	table := e.Table.loaded
-	evidence.Versions, evidence.Fixed = seen.versions(plan.Layout), plan.Layout.Types
+	evidence.Versions, evidence.Fixed = seen.versions(plan), plan.Layout.Types
 	evidence.MayChange = func(wider columns.Column) bool {
 		if !needsReplacing(table, &wider) {
 			return true

@@ -93,7 +93,7 @@ def connect_types():
     names = [f["field"] for f in fields(False)]
     sh("firn topic create orders -p 1")
     produce("orders", [event("r", False, id) for id in range(10)])
-    export = "firn export orders --to lake --iceberg --schema connect --mode debezium"
+    export = "firn export orders --to lake --iceberg --schema connect --mode debezium --time-of-day time"
     check(sh(export), names, [row(id) for id in range(10)])
     produce("orders", [event("u", True, 1, body=UNAVAILABLE, price=cents(10**19)), event("d", True, 2), (None, {"op": "m"})])
     want = [row(1, "1e17")] + [row(id) for id in range(10) if id not in (1, 2)]

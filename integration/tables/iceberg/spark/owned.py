@@ -29,7 +29,7 @@ def put(region, ids):
     rows = [{"ID": n, "Price": "-1.50", "Region": region, "Placed": 1641600000000, "opens": 32400500000} for n in ids]
     firn("produce shops -f json", "".join(
         json.dumps({"key": str(row["ID"]), "value": json.dumps({"schema": SCHEMA, "payload": row})}) + "\n" for row in rows))
-    firn("export shops --to hadoop/db/shops --iceberg --schema connect --mode upsert --time-of-day text")
+    firn("export shops --to hadoop/db/shops --iceberg --schema connect --mode upsert")
     got = spark.sql("select id, region, opens from lake.db.shops where price = -1.5 and placed = '2022-01-08T00:00:00Z'").collect()
     assert sorted(map(tuple, got)) == [(n, at, "09:00:00.5") for n, at in sorted(state.items())], got
     assert spark.sql(f"select * from lake.db.shops where id = {ids[0]} and region = '{region}'").count() == 1
