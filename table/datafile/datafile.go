@@ -12,7 +12,7 @@ import (
 func Describe(stats parquetfile.Stats, path string, size int64) iceberg.DataFile {
 	file := iceberg.DataFile{
 		Path: path, Rows: stats.Rows, Size: size, ValueCounts: map[int]int64{}, NullCounts: map[int]int64{},
-		Lower: map[int][]byte{}, Upper: map[int][]byte{},
+		NaNCounts: stats.NaNs, Lower: map[int][]byte{}, Upper: map[int][]byte{},
 	}
 	for _, c := range stats.Columns {
 		file.ValueCounts[c.ID], file.NullCounts[c.ID] = c.Values, c.Nulls

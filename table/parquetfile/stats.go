@@ -8,6 +8,8 @@ import (
 
 	"github.com/parquet-go/parquet-go"
 	"github.com/parquet-go/parquet-go/format"
+
+	"github.com/firnlog/firn/table/columns"
 )
 
 const (
@@ -24,6 +26,8 @@ type Stats struct {
 	Rows int64 `json:"rows"`
 	// The leaf columns that have a field id, are not in a list or map, and pass hasStats.
 	Columns []ColumnStats `json:"columns"`
+	// NaNs has the number of NaNs for each float and double column of Columns, by field id. Bounds do not cover NaN.
+	NaNs map[int]int64 `json:"nans,omitempty"`
 }
 
 // ColumnStats describes the values of one column in a file.
@@ -36,8 +40,8 @@ type ColumnStats struct {
 	Upper []byte `json:"upper,omitzero"`
 }
 
-// StatsOf returns the statistics of a file from its footer.
-func StatsOf(footer *format.FileMetaData) Stats {
+// statsOf returns the statistics that a file's footer has.
+func statsOf(footer *format.FileMetaData) Stats {
 	stats := Stats{Rows: footer.NumRows}
 	var leaf int
 	var walk func(elements []format.SchemaElement, repeated bool) []format.SchemaElement
@@ -109,6 +113,20 @@ func isNaN(element *format.SchemaElement, value []byte) bool {
 		return math.IsNaN(parquet.Double.Value(value).Double())
 	}
 	return false
+}
+
+func countNaNs(column columns.Place, cells []columns.Cell) (count int64) {
+	isFloat := column.Type == columns.Float
+	for _, c := range cells {
+		value := math.Float64frombits(c.Bits)
+		if isFloat {
+			value = float64(math.Float32frombits(uint32(c.Bits)))
+		}
+		if c.Definition == column.Definition && math.IsNaN(value) {
+			count++
+		}
+	}
+	return count
 }
 
 // comparison returns a function that compares two PLAIN-encoded values of a column.

@@ -104,7 +104,7 @@ func TestStatsCoverAllRowGroupsOfOneFileOnly(t *testing.T) {
 	for _, test := range []struct {
 		groups []int64 // 0 is null
 		want   string
-	}{{[]int64{0, 5, -1, 256}, "{4 [{1 4 1 ffffffffffffffff 0001000000000000}]}"}, {[]int64{0}, "{1 [{1 1 1  }]}"}} {
+	}{{[]int64{0, 5, -1, 256}, "{4 [{1 4 1 ffffffffffffffff 0001000000000000}] map[]}"}, {[]int64{0}, "{1 [{1 1 1  }] map[]}"}} {
 		w.Begin(new(bytes.Buffer), nil)
 		for _, n := range test.groups {
 			rows := columns.NewRows(schema, "")

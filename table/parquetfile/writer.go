@@ -55,6 +55,9 @@ type Writer struct {
 	notNull []columns.Place
 	values  []parquet.Value
 	held    int // the estimated uncompressed size of the open row group, in bytes
+
+	floats []columns.Place // the float and double columns that can have statistics
+	nans   map[int]int64   // the number of NaNs in the file, by field id; a Parquet footer lacks it
 }
 
 // NewWriter makes a writer for files of one schema.
@@ -66,6 +69,9 @@ func NewWriter(schema columns.Schema, compression string) (*Writer, error) {
 	converted := SchemaOf(schema)
 	w := &Writer{file: parquet.NewGenericWriter[any](io.Discard, append(options, converted)...)}
 	w.notNull = schema.NotNull()
+	w.floats = slices.DeleteFunc(schema.Places(), func(p columns.Place) bool {
+		return p.Type != columns.Float && p.Type != columns.Double || p.Repeated || p.ID == 0 || !hasStats(p.First, p.Name)
+	})
 	for _, path := range converted.Columns() {
 		leaf, _ := converted.Lookup(path...)
 		w.kinds = append(w.kinds, leaf.Node.Type().Kind())
@@ -76,7 +82,7 @@ func NewWriter(schema columns.Schema, compression string) (*Writer, error) {
 // Begin starts a new file on out. The metadata must have the same keys for every file of a Writer.
 func (w *Writer) Begin(out io.Writer, metadata map[string]string) {
 	w.file.Reset(out)
-	w.held = 0
+	w.held, w.nans = 0, map[int]int64{}
 	for _, key := range slices.Sorted(maps.Keys(metadata)) {
 		w.file.SetKeyValueMetadata(key, metadata[key])
 	}
@@ -86,6 +92,9 @@ func (w *Writer) Begin(out io.Writer, metadata map[string]string) {
 func (w *Writer) Write(rows *columns.Rows) error {
 	if rows.Count == 0 {
 		return nil
+	}
+	for _, column := range w.floats {
+		w.nans[column.ID] += countNaNs(column, rows.Leaves[column.First].Cells)
 	}
 	for i, column := range w.file.ColumnWriters() {
 		values := w.convert(rows, i)
@@ -107,4 +116,8 @@ func (w *Writer) Write(rows *columns.Rows) error {
 func (w *Writer) End() error { return w.file.Close() }
 
 // Stats describes the file that End has completed.
-func (w *Writer) Stats() Stats { return StatsOf(w.file.File().Metadata()) }
+func (w *Writer) Stats() Stats {
+	stats := statsOf(w.file.File().Metadata())
+	stats.NaNs = w.nans
+	return stats
+}
