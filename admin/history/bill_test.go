@@ -2,12 +2,14 @@ package history
 
 import (
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/firnlog/firn/admin/survey"
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/internal/settings"
+	"github.com/firnlog/firn/metastore/command"
 )
 
 func TestBillAddsStorageRequestsAndMinimumTimes(t *testing.T) {
@@ -26,5 +28,24 @@ func TestBillCoversTheTopicsAfterALongQuietTime(t *testing.T) {
 	const bytes, uploads = 3 << 30, 500 * 730
 	if got, topics := api.bill(bytes, uploads, []survey.Node{{StoreWrites: 40}}), api.cost(bytes, uploads, 0); got.Total != topics {
 		t.Errorf("the bill is %v, but the topics cost %v", got.Total, topics)
+	}
+}
+
+func TestTheUploadsOfABackfillCountOnce(t *testing.T) {
+	now := time.UnixMilli(day(30))
+	for name, test := range map[string]struct {
+		lastHour, segments int64
+		age                time.Duration
+		want               float64
+	}{
+		"a backfill into a new topic":    {500, 500, time.Minute, 500},
+		"a backfill into a steady topic": {500, 500 + 2*24, 25 * time.Hour, 500 + 2*729},
+		"a steady topic":                 {2, 2 * 25, 25 * time.Hour, 2 * 730},
+		"a backfill on the previous day": {2, 5000, 25 * time.Hour, 2 * 730},
+	} {
+		remote := []command.Summary{{Segments: test.segments, FirstAppendedAt: now.Add(-test.age).UnixMilli()}}
+		if got := projectUploads(test.lastHour, remote, now); got != test.want {
+			t.Errorf("%s: %v uploads a month, want %v", name, got, test.want)
+		}
 	}
 }

@@ -26,8 +26,7 @@ import (
 )
 
 const (
-	// hoursOfAMonth is the month length that cloud price lists use.
-	hoursOfAMonth = 730
+	hoursOfAMonth = survey.HoursOfAMonth
 	dayMs         = 24 * 60 * 60 * 1000
 )
 
@@ -124,7 +123,8 @@ func (a *API) sumUp(ctx context.Context, topic *image.Topic, l limits) (*tally, 
 			continue
 		}
 		estimate.addTopLevel(tier, items)
-		if more := l.itemsToOpen(tier.Start, items); more > 0 || slices.ContainsFunc(items, mayBeMisdated) {
+		more := l.from(tier.VisibleStart()).itemsToOpen(tier.Start, items)
+		if more > 0 || slices.ContainsFunc(items, mayBeMisdated) {
 			sealed, needed = append(sealed, tp), needed+int64(len(items))+more
 		} else {
 			exact.addTopLevel(tier, items)
@@ -144,7 +144,7 @@ func (a *API) sumUp(ctx context.Context, topic *image.Topic, l limits) (*tally, 
 		var items []command.Item
 		tree, err := a.Manifests.Get(ctx, tp)
 		if err == nil {
-			items, err = l.expand(ctx, tree, tree.Start, tree.Items(), &loaded)
+			items, err = l.from(tree.VisibleStart).expand(ctx, tree, tree.Start, tree.Items(), &loaded)
 		}
 		if err != nil {
 			return expanded{}, fmt.Errorf("read the manifest of partition %d: %w", tp.Partition, err)

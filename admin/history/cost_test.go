@@ -109,6 +109,37 @@ func TestASealedPartIsEstimatedByItsTimesAndKeepsItsSums(t *testing.T) {
 	}
 }
 
+func TestAShorterRetentionDoesNotSaveHiddenObjects(t *testing.T) {
+	var items []command.Item
+	for offset := range int64(10) {
+		at := day(int(offset) + 1)
+		items = append(items, command.SegmentEntry{
+			BaseOffset: offset, EndOffset: offset + 1, ObjectBytes: 10, MinTimestamp: at, MaxTimestamp: at,
+			FirstAppendedAt: at, LastAppendedAt: at,
+		})
+	}
+	sealed := command.Reference{
+		Level: 1, EndOffset: 10, Segments: 10, ObjectBytes: 100,
+		MinTimestamp: day(1), MaxTimestamp: day(10), FirstAppendedAt: day(1), LastAppendedAt: day(10),
+	}
+	tier := &image.TierState{End: 10, Segments: 10, Bytes: 100, Undo: image.Undo{}.WithHidden(image.HiddenRange{End: 4})}
+	l := limits{now: day(30), retentions: []int64{7 * dayMs}}
+	exact, estimate := newTally(l), newTally(l)
+	tree := &leaves{items: map[int64][]command.Item{0: items}}
+	opened, err := l.from(4).expand(t.Context(), tree, 0, []command.Item{sealed}, new(atomic.Int64))
+	if err != nil {
+		t.Fatal(err)
+	}
+	exact.addExpanded(expanded{items: opened, visibleStart: 4})
+	estimate.addTopLevel(tier, []command.Summary{sealed.Summary()})
+	for _, sums := range []*tally{exact, estimate} {
+		want := view.Saving{RetentionMs: 7 * dayMs, Objects: 6, Bytes: 60}
+		if stored := byName(sums)["2026-01"].Bytes; sums.savings[0] != want || stored != 100 {
+			t.Errorf("estimated: %t, saving %+v of %d bytes, want %+v of 100", sums.estimated, sums.savings[0], stored, want)
+		}
+	}
+}
+
 func TestExpandingStopsAtItsLimit(t *testing.T) {
 	tree := &leaves{}
 	var top []command.Item

@@ -113,6 +113,7 @@ func (a *API) list(r *http.Request, c *call.Caller) (shown view.History, err err
 	for _, node := range nodes {
 		shown.Requests.Writes += node.StoreWrites * hoursOfAMonth
 		shown.Requests.Reads += node.StoreReads * hoursOfAMonth
+		shown.Requests.Early = shown.Requests.Early || node.StoreEarly
 	}
 	shown.Requests.Cost = a.cost(0, shown.Requests.Writes, shown.Requests.Reads)
 	shown.Total.Cost = a.cost(shown.Total.RemoteBytes+shown.Total.IndexBytes, shown.Total.Uploads, 0)
@@ -124,16 +125,14 @@ func (a *API) list(r *http.Request, c *call.Caller) (shown view.History, err err
 func (a *API) rowOf(topic *image.Topic, logs *survey.Logs, risk *survey.Risk, indexes coverages) *row {
 	use := view.HistoryUse{IndexBytes: indexes.bytesOf(topic)}
 	for i, p := range topic.Partitions {
-		log := logs.Of(topic.ID, int32(i))
-		one := view.HistoryUse{
-			LocalBytes: log.Bytes, UploadLagBytes: log.UploadLagBytes, Uploads: float64(log.Uploads) * hoursOfAMonth,
-		}
+		tp, log := kafka.TopicIDPartition{ID: topic.ID, Partition: int32(i)}, logs.Of(topic.ID, int32(i))
+		one := view.HistoryUse{LocalBytes: log.Bytes, UploadLagBytes: log.UploadLagBytes, Uploads: a.uploads(tp, logs)}
 		if log.Bytes < 0 {
 			one.UploadLagBytes = -1
 		}
 		if p.Tier != nil {
 			one.RemoteBytes, one.Objects = p.Tier.Bytes, p.Tier.Segments
-			one.PlainBytes = a.Tier.PlainBytes(kafka.TopicIDPartition{ID: topic.ID, Partition: int32(i)}, p.Tier)
+			one.PlainBytes = a.Tier.PlainBytes(tp, p.Tier)
 		}
 		add(&use, one)
 	}

@@ -57,6 +57,8 @@ func mayBeMisdated(s command.Summary) bool {
 type expanded struct {
 	items []command.Item
 	dates map[int64]dated // of the segments that may be misdated, by base offset
+
+	visibleStart int64
 }
 
 func dateAll(ctx context.Context, tree *manifest.Tree, items []command.Item) expanded {
@@ -66,7 +68,7 @@ func dateAll(ctx context.Context, tree *manifest.Tree, items []command.Item) exp
 			doubtful = append(doubtful, entry)
 		}
 	}
-	all := expanded{items, map[int64]dated{}}
+	all := expanded{items, map[int64]dated{}, tree.VisibleStart}
 	for entry, err := range withNewest(ctx, tree, limit.Each(doubtful)) {
 		if err == nil { // only the list of entries can fail
 			all.dates[entry.BaseOffset] = entry

@@ -47,6 +47,15 @@ func (m month) startMs() int64 {
 type limits struct {
 	now        int64
 	retentions []int64
+	// visibleStart is the current partition's log start offset for clients. The objects below it stay only for an undo or
+	// a table, so they are billed, but a shorter retention does not save them.
+	visibleStart int64
+}
+
+// from returns the limits for a partition.
+func (l limits) from(visibleStart int64) limits {
+	l.visibleStart = visibleStart
+	return l
 }
 
 // alike reports whether the objects of a manifest item can be counted together: they are in the same month, and each
@@ -68,7 +77,8 @@ func youngest(s *command.Summary) retention.Segment {
 // mustOpen reports whether a manifest item must be loaded from the bucket, because its summary is not enough for an
 // exact count. start is the log start offset.
 func (l limits) mustOpen(start int64, s *command.Summary) bool {
-	return s.Level > 0 && s.EndOffset > start && (s.BaseOffset < start || !l.alike(s))
+	partlyHidden := s.BaseOffset < l.visibleStart && l.visibleStart < s.EndOffset
+	return s.Level > 0 && s.EndOffset > start && (s.BaseOffset < start || partlyHidden || !l.alike(s))
 }
 
 // itemsToOpen estimates how many manifest items expand would load, so that the caller can avoid reading the bucket if
@@ -161,6 +171,7 @@ func newTally(l limits) *tally {
 // addExpanded counts the manifest items of one partition.
 func (t *tally) addExpanded(partition expanded) {
 	clear(t.stopped)
+	t.visibleStart = partition.visibleStart
 	var previous month
 	for i, item := range partition.items {
 		s := item.Summary()
@@ -182,6 +193,7 @@ func (t *tally) addExpanded(partition expanded) {
 // estimates where a summary is not enough.
 func (t *tally) addTopLevel(tier *image.TierState, items []command.Summary) {
 	clear(t.stopped)
+	t.visibleStart = tier.VisibleStart()
 	items, _ = manifest.Overview{Ranges: items}.After(tier.Start)
 	for i := range items {
 		s := items[i]
@@ -220,15 +232,20 @@ func (t *tally) spread(s command.Summary, expired int64) {
 		return
 	}
 	all := expired + s.Segments
+	hidden := share(all, max(t.visibleStart-s.BaseOffset, 0), s.EndOffset-s.BaseOffset) - expired
 	for done := int64(0); done < s.Segments; {
 		at, upTo := first+share(last-first, expired+done+1, all), s.Segments
 		if end := t.nextBoundary(at); end <= last {
 			upTo = max(share(all, end-1-first, last-first)-expired, done+1)
 		}
+		endOffset := s.EndOffset
+		if done < hidden {
+			upTo, endOffset = min(upTo, hidden), t.visibleStart
+		}
 		part := func(bytes int64) int64 { return share(bytes, upTo, s.Segments) - share(bytes, done, s.Segments) }
 		t.count(&command.Summary{
 			Segments: upTo - done, ObjectBytes: part(s.ObjectBytes), DataBytes: part(s.DataBytes),
-			MaxTimestamp: at, LastAppendedAt: at,
+			MaxTimestamp: at, LastAppendedAt: at, EndOffset: endOffset,
 		})
 		done = upTo
 	}
@@ -267,6 +284,9 @@ func (t *tally) countIn(number month, s *command.Summary) {
 	sum := t.months[number]
 	sum.Objects, sum.Bytes, sum.PlainBytes = sum.Objects+s.Segments, sum.Bytes+s.ObjectBytes, sum.PlainBytes+s.DataBytes
 	t.months[number] = sum
+	if s.EndOffset <= t.visibleStart {
+		return
+	}
 	for i := range t.savings {
 		saving := &t.savings[i]
 		if t.stopped[i] = t.stopped[i] || !youngest(s).Expired(saving.RetentionMs, t.now); !t.stopped[i] {

@@ -42,13 +42,12 @@ type Options struct {
 // Broker reports one node's logs, groups, traffic, quota use and denials. It serves the RPCs that a Look sends.
 type Broker struct {
 	options Options
-	began   time.Time
 	traffic traffic
 }
 
 // NewBroker returns a Broker and registers its RPC handlers. It measures traffic only while Run runs.
 func NewBroker(options Options, brokers rpc.Brokers) *Broker {
-	b := &Broker{options: options, began: time.Now()}
+	b := &Broker{options: options}
 	logsRPC.Serve(brokers, b.logs)
 	groupsRPC.Serve(brokers, b.groups)
 	sharesRPC.Serve(brokers, b.share)
@@ -68,11 +67,12 @@ func NewBroker(options Options, brokers rpc.Brokers) *Broker {
 func (b *Broker) node(context.Context, bool) (Node, error) {
 	node := Node{ID: b.options.NodeID, Traffic: b.traffic.last().samples}
 	node.TotalBytes, node.FreeBytes = b.options.Disks()
-	writes, reads, minimumTime := b.options.StoreUse()
-	// Average over at least an hour, so that the burst of requests at startup is not extrapolated.
-	hours := max(time.Since(b.began).Hours(), 1)
-	node.StoreWrites, node.StoreReads = writes/hours, reads/hours
-	node.DeletedBytesBilled = minimumTime / (hours * time.Hour.Seconds())
+	hours, now := b.traffic.last().store, b.storeUse()
+	node.StoreEarly = hours.isEarly()
+	node.StoreWrites = hours.perHour(now, func(use storeUse) float64 { return use.writes })
+	node.StoreReads = hours.perHour(now, func(use storeUse) float64 { return use.reads })
+	node.DeletedBytesBilled = hours.perHour(now, func(use storeUse) float64 { return use.minimumTime }) /
+		time.Hour.Seconds()
 	return node, nil
 }
 

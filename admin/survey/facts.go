@@ -125,11 +125,13 @@ type Node struct {
 	ID                    kafka.BrokerID
 	TotalBytes, FreeBytes int64
 	Traffic               []Sample
-	// StoreWrites and StoreReads are the object store requests per hour, averaged over the node's uptime but over at least
-	// one hour.
+	// StoreWrites and StoreReads are the object store requests per hour, averaged over a month: those since the node
+	// started, and its median hour for the rest.
 	StoreWrites, StoreReads float64
-	// DeletedBytesBilled is the size of the deleted objects that a minimum storage time bills at any moment, if the node
-	// keeps writing at its average rate.
+	// StoreEarly is true while the node has run too briefly to have a median hour. The rest of the month then counts as 0.
+	StoreEarly bool
+	// DeletedBytesBilled is the size of the deleted objects that a minimum storage time bills at any moment, averaged
+	// in the same way.
 	DeletedBytesBilled float64
 }
 

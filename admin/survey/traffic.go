@@ -25,6 +25,7 @@ type traffic struct {
 	at      time.Time
 	total   replica.Counts
 	byTopic map[kafka.TopicID]int64
+	hourEnd time.Time // when the present hour of measured.store ends
 }
 
 // measured is an immutable snapshot of the traffic.
@@ -32,19 +33,21 @@ type measured struct {
 	samples []Sample                  // the oldest first
 	rates   map[kafka.TopicID]float64 // records per second in the last Step; uses covers the same period
 	uses    []quota.Use
+	store   storeHours
 }
 
 func (t *traffic) last() *measured {
 	if m := t.published.Load(); m != nil {
 		return m
 	}
-	return &measured{}
+	return &measured{store: storeHours{{}}}
 }
 
 // Run samples the traffic until ctx ends. Samples are taken at wall-clock multiples of Step, so that the samples of
 // different nodes line up and can be summed.
 func (b *Broker) Run(ctx context.Context) error {
 	b.traffic.at = time.Now()
+	b.traffic.hourEnd = b.traffic.at.Add(time.Hour)
 	for {
 		select {
 		// wait for the next multiple of Step, skipping one that is too close to give a meaningful rate
@@ -77,6 +80,10 @@ func (b *Broker) measure(now time.Time) {
 			}
 		}
 		t.byTopic = byTopic
+	}
+	next.store = t.last().store
+	if !now.Before(t.hourEnd) {
+		next.store, t.hourEnd = next.store.with(b.storeUse()), t.hourEnd.Add(time.Hour)
 	}
 	t.at, t.total = now, total
 	t.published.Store(next)

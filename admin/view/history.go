@@ -34,7 +34,7 @@ type Prices struct {
 	Reads    float64 `json:"reads"`    // per 1,000 read requests
 }
 
-// Bill is the monthly cost of the whole cluster's use of the object store, whichever topics are listed.
+// Bill is the monthly cost of the cluster's use of the object store, whichever topics are listed. It omits tables.
 type Bill struct {
 	Total       float64 `json:"total"`        // the sum of `storage`, `requests` and `minimum_time`
 	Storage     float64 `json:"storage"`      // cost of `bytes`
@@ -45,11 +45,13 @@ type Bill struct {
 	Reads       float64 `json:"reads"`        // their read requests
 }
 
-// StoreRequests projects the monthly requests of all brokers to the object store from the rate since they started.
+// StoreRequests projects the monthly requests of all brokers to the object store. One-time work counts once.
 type StoreRequests struct {
 	Writes float64 `json:"writes"` // write and list requests, including uploads
 	Reads  float64 `json:"reads"`  // read requests
 	Cost   float64 `json:"cost"`   // monthly cost of both; -1 without prices
+	// True if a broker has run for less than two hours, so that only its requests so far are counted.
+	Early bool `json:"early,omitempty"`
 }
 
 // HistoryUse is the storage use and cost of one or more topics.
@@ -59,7 +61,7 @@ type HistoryUse struct {
 	LocalBytes     int64   `json:"local_bytes"`      // size on the leaders' disks; -1 if a leader is silent
 	UploadLagBytes int64   `json:"upload_lag_bytes"` // size of the sealed segments that await their upload, or -1
 	Objects        int64   `json:"objects"`          // number of remote segments
-	Uploads        float64 `json:"uploads"`          // uploads per month, at the rate of the last hour
+	Uploads        float64 `json:"uploads"`          // uploads per month; a backfill counts once
 	Cost           float64 `json:"cost"`             // monthly cost of storage and uploads; -1 without prices
 	// The size of the indexes that the leaders report for `firn.index`. It is not part of `remote_bytes`.
 	IndexBytes int64 `json:"index_bytes,omitempty"`
@@ -109,7 +111,7 @@ type HistoryMonth struct {
 	Cost       float64 `json:"cost"`        // monthly cost of storing the segments; -1 without prices
 }
 
-// Saving is the data that a shorter retention would delete from the bucket.
+// Saving is the data that a shorter retention would delete from the bucket. It omits records that are already hidden.
 type Saving struct {
 	RetentionMs int64   `json:"retention_ms,string"` // the shorter `retention.ms`
 	Objects     int64   `json:"objects"`             // number of objects that the shorter retention would delete

@@ -49,11 +49,11 @@ func TestHistoryShowsLocationAndCost(t *testing.T) {
 		}
 		row := list.Topics[0]
 		if row.Oldest < began || row.RemoteUntil < row.Oldest || row.RemoteUntil >= between || row.LocalFrom < between ||
-			row.Newest < row.LocalFrom || row.Pins != 1 || row.VerifiedAt != list.VerifiedAt || row.Use.Uploads != 3*730 {
+			row.Newest < row.LocalFrom || row.Pins != 1 || row.VerifiedAt != list.VerifiedAt || row.Use.Uploads != 3 {
 			t.Errorf("%+v", row)
 		}
 		stored := float64(row.Use.RemoteBytes) / (1 << 20)
-		if math.Abs(row.Use.Cost-stored-3*730) > 1e-9 || list.Total != row.Use {
+		if math.Abs(row.Use.Cost-stored-3) > 1e-9 || list.Total != row.Use {
 			t.Errorf("%+v of %+v", row.Use, list.Total)
 		}
 		if b := list.Bill; b.Bytes != row.Use.RemoteBytes+max(list.Risk.Backup.Bytes, 0) || b.Total < row.Use.Cost ||
@@ -99,9 +99,42 @@ func TestHistoryBillCountsADedicatedControllerAndDeletedTopics(t *testing.T) {
 		metrics.Sent("bucket", "put_object")
 		c.DeleteTopic("events")
 		after := testbed.Sees[view.History](v, "/history")
-		if after.Bill.Writes < after.Requests.Writes+730 || after.Total.RemoteBytes != 0 || after.Bill.Bytes < before.Total.RemoteBytes {
+		if after.Bill.Writes < after.Requests.Writes+0.99 || after.Total.RemoteBytes != 0 || after.Bill.Bytes < before.Total.RemoteBytes {
 			c.Errorf("%+v, with the brokers' %+v, after deleting %+v", after.Bill, after.Requests, before.Total)
 		}
+	})
+}
+
+func TestHistoryCountsABackfillOnceAndSavesNoHiddenRecords(t *testing.T) {
+	testbed.InCluster(t, 1, 1, []string{"firn.console.prices=gb_month=1,writes=1"}, func(c *testbed.Cluster) {
+		registry, equip := prometheus.NewRegistry(), c.Member(1).Equip
+		c.Member(1).Equip = func(d *firn.Dependencies) { equip(d); d.Registry = registry }
+		c.Begin(1)
+		v := c.NewVisitor(1)
+		c.CreateTopic("t", 1, testbed.Tiered(nil))
+		c.ProduceBatches("t", 0, 0, 50)
+		v.Call("POST /history/t/seal", nil, 200)
+		const backfill = 100_000
+		metrics := testbed.Try(objectstore.NewMetrics(registry)).OrFail(c.T)
+		for range backfill {
+			metrics.Sent("bucket", "put_object")
+		}
+		testbed.ExpectEqual(c.T, "early", testbed.Sees[view.History](v, "/history").Requests.Early, true)
+		c.Sleep(time.Hour + time.Minute)
+		metrics.Sent("bucket", "put_object")
+		c.Sleep(time.Hour)
+		if r := testbed.Sees[view.History](v, "/history").Requests; r.Early || math.Round(r.Writes) != backfill+728 {
+			c.Errorf("%+v, want the backfill once, and one write in each later hour but the present one", r)
+		}
+
+		saved := func() int64 {
+			savings := testbed.Sees[view.TopicHistory](v, "/history/t?retention.ms=10000").Savings
+			return savings[len(savings)-1].Objects
+		}
+		testbed.ExpectEqual(c.T, "saved objects", saved(), 1)
+		c.Must(c.DeleteBelow(50))
+		testbed.ExpectEqual(c.T, "stored objects", testbed.Sees[view.History](v, "/history").Total.Objects, 1)
+		testbed.ExpectEqual(c.T, "saved objects after their deletion", saved(), 0)
 	})
 }
 

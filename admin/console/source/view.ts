@@ -391,6 +391,7 @@ export type StoreRequests = {
   writes: number;
   reads: number;
   cost: number;
+  early?: boolean;
 };
 
 export type HistoryUse = {

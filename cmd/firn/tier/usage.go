@@ -54,8 +54,8 @@ func usageCommand() *cobra.Command {
 		Long: "Show the size of each tiered topic in the bucket and on its leaders' disks. With a topic, also show its\n" +
 			"remote segments by month, and what a shorter retention or another compression would save.\n\n" +
 			"Costs appear if the brokers have firn.console.prices. They are for a month at the current size and\n" +
-			"at the upload rate of the last hour. The total is the whole bill: storage, all requests and\n" +
-			"minimum storage times.",
+			"the usual rate of requests, and one-time work such as a backfill counts once. The total has storage,\n" +
+			"requests and minimum storage times. It omits the files and requests of tables.",
 		Args: cli.Takes(cobra.MaximumNArgs(1)),
 	}
 	server := cli.AddHTTPFlag(cmd)
@@ -163,6 +163,9 @@ func (u *clusterUsage) WriteText(w io.Writer) error {
 	err := writeUsage(w, u.Prices, u.Silent, append(slices.Clip(u.Topics), total)...)
 	fmt.Fprintln(w)
 	u.writeBill(w)
+	if u.Requests.Early {
+		fmt.Fprintln(w, "note: a broker has run for less than two hours, so only its requests so far are counted")
+	}
 	if u.Untiered > 0 {
 		fmt.Fprintf(w, "This omits %s without tiered storage: see `firn topic describe`.\n", human.Count(u.Untiered, "topic"))
 	}
@@ -173,14 +176,14 @@ func (u *clusterUsage) WriteText(w io.Writer) error {
 func (u *clusterUsage) writeBill(w io.Writer) {
 	if b := u.Bill; b != nil {
 		money := func(amount float64) string { return cli.Money(amount, u.Prices.Currency) }
-		fmt.Fprintf(w, "The total is the whole bill for a month:\n"+
+		fmt.Fprintf(w, "The total is the bill for a month, without the files and requests of tables:\n"+
 			"  storage: %s for %s, including the backup and deleted topics\n"+
-			"  requests: %s for %.0f writes and %.0f reads, at the nodes' rate since startup\n"+
+			"  requests: %s for %.0f writes and %.0f reads\n"+
 			"  minimum storage times: %s\n",
 			money(b.Storage), human.Bytes(b.Bytes), money(b.Requests), b.Writes, b.Reads, money(b.MinimumTime))
 		return
 	}
-	fmt.Fprintf(w, "At their rate since startup, the brokers send %.0f write and %.0f read requests a month.\n"+
+	fmt.Fprintf(w, "The brokers send %.0f write and %.0f read requests a month.\n"+
 		"Set firn.console.prices to see costs.\n", u.Requests.Writes, u.Requests.Reads)
 }
 

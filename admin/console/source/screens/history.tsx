@@ -169,7 +169,7 @@ function Bill({ history: { bill, prices } }: { history: view.History }) {
   if (!bill || !prices) return null;
   return (
     <p class="soft">
-      The monthly cost is the cluster's whole bill: {money(bill.storage, prices.currency)} for storing{" "}
+      The monthly cost is the cluster's bill without tables: {money(bill.storage, prices.currency)} for storing{" "}
       {size(bill.bytes)}, {money(bill.requests, prices.currency)} for {counted(bill.writes, "write")} and{" "}
       {counted(bill.reads, "read")}, and {money(bill.minimum_time, prices.currency)} for minimum storage times.
     </p>
@@ -181,11 +181,11 @@ function Requests({ history: { requests, prices, untiered } }: { history: view.H
     <p class="soft">
       {!prices && (
         <>
-          At their average rate so far, the brokers send {counted(requests.writes, "write")} and{" "}
-          {counted(requests.reads, "read")} per month to the object store. Set <code>firn.console.prices</code> to see
-          the cost of tiered storage.{" "}
+          The brokers send {counted(requests.writes, "write")} and {counted(requests.reads, "read")} per month to the
+          object store. Set <code>firn.console.prices</code> to see the cost of tiered storage.{" "}
         </>
       )}
+      {requests.early && "A broker has run for less than two hours, so only its requests so far are counted. "}
       {untiered > 0 && `Without tiered storage: ${counted(untiered, "topic")}.`}
     </p>
   );
