@@ -26,7 +26,6 @@ type Table struct {
 	Failures      int   // number of consecutive failed exports
 	Waiting       bool  // the export is waiting because it has reached hidden records
 	Reason        string
-	Lacks         int64 // number of dead letters
 	Misfits       int64 // number of misfits; 0 if the user has accepted them
 	InheritsSSEC  bool  // the table inherits SSE-C encryption from the object store
 
@@ -41,7 +40,7 @@ func (t Table) behind() bool {
 
 // Troubled reports whether the table causes a health finding other than the one for InheritsSSEC.
 func (t Table) Troubled() bool {
-	return t.failing() || t.behind() || t.Waiting || t.Lacks > 0 || t.Misfits > 0 || t.InFormerWarehouse
+	return t.failing() || t.behind() || t.Waiting || t.Misfits > 0 || t.InFormerWarehouse
 }
 
 // tablesWith returns the tables that satisfy has, and a phrase that names them, such as "The {table|tables} of topic
@@ -50,7 +49,7 @@ func (j *judge) tablesWith(has func(Table) bool) (s *subject, the string) {
 	s = j.topicsWith(func(r *Report) (troubles []Trouble) {
 		for _, t := range r.Tables {
 			if has(t) {
-				troubles = append(troubles, Trouble{Name: t.Topic, Count: 1, Amount: t.Lacks, For: t.Lag, Reason: t.Reason})
+				troubles = append(troubles, Trouble{Name: t.Topic, Count: 1, For: t.Lag, Reason: t.Reason})
 			}
 		}
 		return troubles
@@ -133,10 +132,6 @@ func (j *judge) tables() {
 	j.find("tables_misfits", view.Warning, s,
 		the+" {lacks|lack} records, values or changes, so queries can give wrong results.",
 		describe(s)+" shows which, and what to do. The topic setting `firn.export.max.misfits` accepts a number of them.")
-	s, the = j.tablesWith(func(t Table) bool { return t.Lacks > 0 })
-	j.find("tables_incomplete", view.Notice, s,
-		the+" {lacks|lack} up to "+human.Count(s.amount, "record")+" that could not be converted.",
-		describe(s)+" shows the counts and the table's location, which has the dead letters under `_firn/`.")
 	s, the = j.tablesWith(func(t Table) bool { return t.InFormerWarehouse })
 	j.find("tables_former_warehouse", view.Warning, s,
 		the+" {stays|stay} in a former warehouse, which the built-in catalog does not serve.",

@@ -34,7 +34,7 @@ func (a *Topics) tableOf(ctx context.Context, c *call.Caller, topic *image.Topic
 	shown := &view.TopicTable{
 		Table: s.Table, Location: s.Location, Broker: int32(tables.Exporter(img, topic.ID)), State: s.State,
 		Reason: s.Reason, LagMs: s.Lag.Milliseconds(), Rows: s.Rows, DeadLetters: s.DeadLetters, Missed: s.Missed,
-		Misfits: s.Misfits.Count,
+		Misfits: s.Misfits.Count, CompleteThrough: s.CompleteThrough,
 	}
 	if len(s.Misfits.Advice) > 0 && c.May(access.Read, acl.Topic(topic.Name)) { // the advice reveals field names
 		shown.Advice = s.Misfits.Advice

@@ -2,7 +2,6 @@ package survey
 
 import (
 	"github.com/firnlog/firn/admin/health"
-	"github.com/firnlog/firn/cluster/tables"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/settings"
 )
@@ -15,8 +14,8 @@ func (w *Watch) tables() (troubled []health.Table) {
 		topic, _ := img.TopicInfo(s.Topic)
 		table := health.Table{
 			Topic: s.Topic, Lag: s.Lag, Interval: settings.ExportOf(topic.Configs).Interval, RetentionMs: -1,
-			Failures: s.Streak, Waiting: s.State == tables.Waiting, Reason: s.Reason[:min(len(s.Reason), maxReason)],
-			Lacks: s.DeadLetters, InheritsSSEC: s.InheritsSSEC, InFormerWarehouse: s.InFormerWarehouse,
+			Failures: s.Streak, Waiting: s.Waits, Reason: s.Reason[:min(len(s.Reason), maxReason)],
+			InheritsSSEC: s.InheritsSSEC, InFormerWarehouse: s.InFormerWarehouse,
 		}
 		if len(s.Misfits.Advice) > 0 {
 			table.Misfits = s.Misfits.Count

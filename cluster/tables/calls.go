@@ -79,7 +79,9 @@ func (m *Manager) report(_ context.Context, report Report) (none struct{}, err e
 		t.apply(report, time.Now())
 		after = t.status
 	})
-	if before.State == after.State && before.Reason == after.Reason {
+	// The reason of an incomplete table has the count of its misfits, which may grow with every run.
+	onlyCount := after.State == Incomplete && !before.Waits && !after.Waits
+	if before.State == after.State && (before.Reason == after.Reason || onlyCount) {
 		return none, err
 	}
 	switch logger := m.options.Logger.With("topic", table.Topic, "table", table.Table); after.State {
@@ -87,8 +89,6 @@ func (m *Manager) report(_ context.Context, report Report) (none struct{}, err e
 		logger.Warn("failed to export to a table", "err", report.Err)
 	case Incomplete:
 		logger.Warn("table is incomplete", "reason", after.Reason, "advice", after.Misfits.Advice)
-	case Waiting:
-		logger.Warn("table is waiting", "reason", after.Reason)
 	default:
 		logger.Info("table is current", "location", after.Location)
 	}

@@ -113,7 +113,7 @@ func (m *Manager) assign(img *image.Image) {
 		}
 		if t.table != table {
 			m.withdraw(t, nil)
-			t.table, t.status.Next = table, nil // a relocated table starts again
+			t.change(table)
 		}
 		t.erasure = erasureOf(img, table.Erasure)
 		m.tasks = append(m.tasks, t)

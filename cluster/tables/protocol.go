@@ -100,10 +100,12 @@ type Report struct {
 	Next     map[int32]int64 // see Status.Next
 	Excluded []string        // see Status.Excluded
 	Misfits  *Misfits        // nil if unknown, for example because the run failed to load the table
+	// CompleteThrough is as in Status, and Incomplete says why the misfits are not accepted. Both are known if Misfits is.
+	CompleteThrough, Incomplete string
 }
 
-// Misfits counts, over all export runs, the values that fit no column of a table, the change events that were not
-// applied to it, and the offsets in its gaps.
+// Misfits counts all that a table lacks, over all export runs and whether or not it is accepted: values that fit no
+// column, change events that were not applied, dead letters, and offsets that are in gaps, diverged or unverified.
 type Misfits struct {
 	Count int64
 	// Advice describes the misfits and what to do about them. It is empty if the table's options tolerate them.

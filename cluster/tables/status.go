@@ -17,7 +17,6 @@ const (
 	Starting   = "starting"
 	Current    = "current"
 	Incomplete = "incomplete"
-	Waiting    = "waiting"
 	Failing    = "failing"
 	Paused     = "paused"
 	Unknown    = "unknown"
@@ -38,10 +37,15 @@ const StatusRPC = rpc.Method[kafka.TopicID, Status](rpc.TableStatus)
 type Status struct {
 	Topic, Table, Location string
 	State, Reason          string
-	// Lag is the time since the table last had all committed records. Until an export run on this broker has caught up, it
-	// is the time since the broker took over the export.
+	// Lag is the age of the newest high watermarks that the export has reached. Until an export run on this broker has
+	// reached any, it is the time since the broker took over the export.
 	Lag                                 time.Duration
 	Rows, DeadLetters, Missed, Failures int64
+	// CompleteThrough is a time in RFC 3339. The table has every record that was committed before it, apart from accepted
+	// misfits. It is empty if there is no such time, or until a run has loaded the table.
+	CompleteThrough string
+	// Waits is true if the table is Incomplete because it waits at hidden records.
+	Waits bool
 	// Streak is the number of consecutive failed runs.
 	Streak int
 	// Start maps each partition to the offset at which its export began, omitting offset 0. It is nil if the offsets are
@@ -86,29 +90,37 @@ func (t *task) apply(r Report, now time.Time) {
 		s.Excluded = r.Excluded
 	}
 	if r.Misfits != nil {
-		s.Misfits = *r.Misfits
+		s.Misfits, s.CompleteThrough = *r.Misfits, r.CompleteThrough
 	}
 	if r.Complete {
 		t.asOf = now.Add(-r.Age)
 	}
-	switch {
-	case r.Err != "":
+	if r.Err != "" {
 		t.fail(r.Err)
-	case r.Waiting != "":
-		s.State, s.Reason, s.Streak = Waiting, r.Waiting, 0
-	case len(s.Misfits.Advice) > 0:
-		s.State, s.Streak = Incomplete, 0
-		s.Reason = "the table lacks some of the topic's records, values or changes, so queries can give wrong results"
-	default:
-		s.State, s.Reason, s.Streak = Current, "", 0
+		return
 	}
+	s.State, s.Reason, s.Streak, s.Waits = Current, cmp.Or(r.Waiting, r.Incomplete), 0, r.Waiting != ""
+	if s.Reason != "" {
+		s.State = Incomplete
+	}
+}
+
+// change gives the task other settings or another erasure, and forgets the status that these may outdate.
+func (t *task) change(table Table) {
+	s := &t.status
+	s.Next, s.CompleteThrough = nil, "" // a relocated table starts again
+	// The user may have accepted the misfits, and must not be told otherwise before the next run.
+	if s.State == Incomplete && t.table.Export != table.Export {
+		s.State, s.Reason, s.Waits = Starting, "", false
+	}
+	t.table = table
 }
 
 // fail marks the table as failing. The status keeps only the first line of the reason; the log has all of it.
 func (t *task) fail(reason string) {
 	reason, _, _ = strings.Cut(reason[:min(len(reason), maxReason)], "\n")
 	s := &t.status
-	s.State, s.Reason, s.Failures, s.Streak = Failing, reason, s.Failures+1, s.Streak+1
+	s.State, s.Reason, s.Failures, s.Streak, s.Waits = Failing, reason, s.Failures+1, s.Streak+1, false
 }
 
 func (t *task) describe() Status {

@@ -40,7 +40,7 @@ func TestReadersShowOnlyCommittedRecordsAndNameAnOpenTransaction(t *testing.T) {
 			t.Errorf("%s: %+v, want %+v", line, got, want)
 		}
 	}
-	if got := firn(t, "", r.args("export t --to "+t.TempDir()+" --http "+r.http)...); !strings.Contains(got.err, held) {
+	if got := firn(t, "", r.args("export t --timeout 0 --to "+t.TempDir()+" --http "+r.http)...); !strings.Contains(got.err, held) {
 		t.Errorf("an export: %+v", got)
 	}
 	for query, want := range map[string]int{"": 3, "?isolation=read_uncommitted": 6} {

@@ -24,6 +24,8 @@ var examplesNotRun = map[string]string{
 	"firn cluster recover --config server.properties --lost 1,2 --others 7:1042,6:2000 --execute": "needs a lost quorum",
 
 	"firn kubernetes-rack worker-1 --output rack.properties": "needs a pod with a service account",
+
+	"firn table wait web.flights --through 'today 00:15' --timeout 1h": "needs a managed table, but the node is embedded",
 }
 
 // exampleStandIns has pairs of a place that examples name, and the shell's word for what the test has in its place.

@@ -22,6 +22,7 @@ import (
 	"github.com/firnlog/firn/cmd/firn/replay"
 	"github.com/firnlog/firn/cmd/firn/schemas"
 	"github.com/firnlog/firn/cmd/firn/security"
+	"github.com/firnlog/firn/cmd/firn/table"
 	"github.com/firnlog/firn/cmd/firn/tier"
 	"github.com/firnlog/firn/cmd/firn/topic"
 	"github.com/firnlog/firn/cmd/firn/txn"
@@ -57,7 +58,8 @@ func rootCommand() *cobra.Command {
 		export.Command(),
 		replay.Command(),
 	)
-	addSection(root, "Manage topics and clients", topic.Command(), group.Command(), txn.Command(), schemas.Command())
+	addSection(root, "Manage topics and clients", topic.Command(table.TopicCommand()), table.Command(), group.Command(),
+		txn.Command(), schemas.Command())
 	addSection(root, "Operate a cluster",
 		cluster.Command(node.RecoverCommand()), broker.Command(), reassign.Command(), link.Command(), bench.Command(),
 		diagnose.Command())

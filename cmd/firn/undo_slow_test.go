@@ -70,7 +70,8 @@ func TestAnExportWaitsAtHiddenRecordsUntilAnUndoOrADrop(t *testing.T) {
 	hide(5)
 	s.ok(t, "", "undo drop orders")
 	s.expectWords(t, export, cli.ExitPartial, "offsets 3 to 4")
-	s.expectWords(t, export, 0, "no new rows")
+	s.expectWords(t, export, cli.ExitPartial, "2 misfits")
+	s.expectWords(t, export+" --max-misfits 2", 0, "no new rows")
 }
 
 func startUndoNode(t *testing.T) (s shell) {

@@ -73,16 +73,19 @@ func (d *disasters) resumeConsumer() {
 	}
 }
 
-// export continues the plain export. It may exit with 3 to report that the log has lost exported records.
+// export continues the plain export. It may exit with 3 to report that the log has lost exported records, which the
+// following runs accept.
 func (d *disasters) export() {
 	d.t.Helper()
-	result := d.firn("export", input, "--to", d.folder, "-f", "json").Run(d.t)
+	result := d.firn("export", input, "--to", d.folder, "--max-misfits", fmt.Sprint(d.misfits), "-f", "json").Run(d.t)
 	type report struct {
-		Diverged []any `json:"diverged"`
+		Diverged    []any `json:"diverged"`
+		MisfitCount int64 `json:"misfit_count"`
 	}
 	switch {
 	case result.Status == 3 && len(decodeJSON[report](d.t, result.Stdout).Diverged) > 0:
 		d.divergences++
+		d.misfits = decodeJSON[report](d.t, result.Stdout).MisfitCount
 	case result.Status != 0:
 		d.errorf("the export has ended with status %d: %s", result.Status, result.Stderr)
 	}
@@ -97,10 +100,10 @@ func (d *disasters) awaitTable(committed time.Time) {
 		} `json:"topics"`
 	}
 	awaitSuccess(d.t, func() error {
-		elapsed := time.Since(committed)
 		described := d.firn("topic", "describe", input, "-f", "json").Output(d.t)
 		table := decodeJSON[description](d.t, described).Topics[0].Table
-		if table.State != "current" || table.LagMs >= elapsed.Milliseconds() {
+		through, _ := time.Parse(time.RFC3339, table.CompleteThrough)
+		if table.State != "current" || table.Missed+table.DeadLetters > 0 || through.Before(committed) {
 			return fmt.Errorf("the managed table is behind: %+v", table)
 		}
 		return nil

@@ -109,6 +109,7 @@ type disasters struct {
 
 	folder      string // of the plain export
 	divergences int    // that it has reported
+	misfits     int64  // of the plain export, as far as they are accepted
 
 	files []importFile
 }
@@ -119,7 +120,8 @@ func startDisasters(t *testing.T) *disasters {
 	d := &disasters{doomedCluster: startDoomedCluster(t), stored: map[partitionOf]int64{}, folder: t.TempDir()}
 	partitions := fmt.Sprint(jobPartitions)
 	d.firn("topic", "create", input, "-p", partitions,
-		"-c", "firn.export.table="+managedTable, "-c", "firn.export.interval.ms=2000").Output(t)
+		"-c", "firn.export.table="+managedTable, "-c", "firn.export.interval.ms=2000",
+		"-c", "firn.export.max.misfits=-1").Output(t) // each disaster loses exported records
 	d.firn("topic", "create", output, "-p", partitions).Output(t)
 	d.firn("topic", "create", importTopic, "-p", "1", "-c", fmt.Sprint("segment.bytes=", importSegmentBytes)).Output(t)
 	d.startUploads()

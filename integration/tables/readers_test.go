@@ -57,7 +57,7 @@ func TestExportedFilesComeBackAsTheyWere(t *testing.T) {
 	s.sh(`firn export raw --to out; firn export raw --to days --partition-by day; firn export typed --to typed --schema infer`)
 	s.oddRecords("typed", []byte(`{"a b":"no number","other":{"n":"none","l":[{"x-y":false}]},"new":2}`),
 		[]byte(`{"list":[2,"x"],"at":"2013-01-02T03:04:05.123456789Z","other":{"l":[{"x-y":true,"tags":[]}]}}`))
-	s.sh(`firn export typed --to typed
+	s.sh(`firn export typed --to typed --max-misfits -1
 		firn import raw2 out --create; firn import raw3 'days/**/*.parquet' --create; firn import typed2 typed --create`)
 	for _, topic := range []string{"raw", "raw2", "raw3", "typed", "typed2"} {
 		s.dump(topic)

@@ -90,7 +90,7 @@ func TestTablesWaitAtHiddenRecordsAndUndoListsWhatTheySkipped(t *testing.T) {
 			c.ProduceBatches("t", 0, from, 100)
 			testbed.Must(t, c.DeleteBelow(int64(from)+40))
 			c.Configure(4, "t", testbed.ExportedTo("web.t")...)
-			c.AwaitTable(4, "t", "waiting", "firn undo records t")
+			c.AwaitTable(4, "t", "incomplete", "firn undo records t")
 			c.AwaitRows("web.t", from-100)
 		}
 		deleteUnexported(300)
@@ -411,7 +411,7 @@ func TestTablesBehindRetentionWaitOnceAndThenCatchUp(t *testing.T) {
 		for _, start := range []int64{320, 340} { // as retention does, before the last range is due
 			testbed.Must(t, c.DeleteBelow(start))
 			c.Configure(4, "t", testbed.ExportedTo("web.t")...)
-			c.AwaitTable(4, "t", "waiting", "")
+			c.AwaitTable(4, "t", "incomplete", "firn undo records t")
 			c.Sleep(testbed.HiddenFor / 2)
 		}
 		c.AwaitRows("web.t", 460)

@@ -91,8 +91,8 @@ func All() []Option {
 		Help: "the most `BYTES` of data files that a type change or a repair may rewrite",
 	}, {
 		Name: MaxMisfits, Initial: "0", Check: atLeast(-1),
-		Help: "accept `N` values that are not in their columns before reporting the table as incomplete; -1 accepts any " +
-			"number",
+		Help: "accept `N` misfits, which are missing values, changes and records, before reporting the table as " +
+			"incomplete; -1 accepts any number",
 	}, {
 		Name: Exclude, Check: checkWith(ParseExclusions), List: true,
 		Help: "`FIELD`,… leaves fields of the values out of a new table, such as email or items[].card; write FIELD? if " +

@@ -58,11 +58,10 @@ func weightOf(m columns.Misfit) int64 {
 	return m.Values
 }
 
-// Advise returns lines that describe a table's misfits and how to fix them. It returns nil if they are within the
-// table's --max-misfits.
+// Advise returns lines that describe a table's misfits and how to fix them. It returns nil if they are accepted.
 func Advise(table *iceberg.Table) []string {
 	layout, misfits := layoutOf(table), ReportedMisfits(table)
-	if layout.Tolerates(misfits) {
+	if !(&Table{loaded: table}).Completeness().Incomplete {
 		return nil
 	}
 	lines := layout.Explain(misfits, true)
@@ -91,6 +90,12 @@ func describeMisfit(m columns.Misfit) string {
 		return field + human.Count(m.Values, "change") + " could not be applied"
 	case m.Kind == columns.Gap:
 		return "deletions or compaction removed " + human.Count(m.Values, "offset") + " before the export"
+	case m.Kind == deadLetter:
+		return human.Count(m.Values, "record") + " could not be converted to rows"
+	case m.Kind == diverged:
+		return "the log has lost the records of " + human.Count(m.Values, "exported offset")
+	case m.Kind == unverified:
+		return "the log may have other records at " + human.Count(m.Values, "exported offset")
 	case m.Kind == columns.Rekeyed:
 		return "keys have changed their fields " + human.Count(m.Values, "time") + ", so a key may have several rows"
 	case m.Kind == columns.Split:
@@ -109,20 +114,31 @@ func (l Layout) defaultAdvice(kind columns.MisfitKind, all []columns.Misfit, isT
 	case columns.Unapplied:
 		return "the table may differ from its source: write a new snapshot of the source to a new topic and table"
 	}
-	advice := "these values are only in the column other. To have them in columns, "
-	switch {
-	case !isTable:
-		advice += "export to a new directory"
-	case l.TypeChanges == "" || l.TypeChanges == "other":
-		advice += "repair the table with --type-changes rewrite, or export to a new one"
-	default:
-		advice += "export to a new table"
+	if kind != "" { // a list with too many fields keeps only the count
+		return "see the snapshot or the commit that has added them"
+	}
+	return l.adviseOnValues(all, isTable)
+}
+
+// adviseOnValues returns the advice for values in the column "other". A new destination helps only if it can get other
+// columns. With declared schemas it gets the same ones, unless a schema has changed and the columns have not followed.
+func (l Layout) adviseOnValues(all []columns.Misfit, isTable bool) string {
+	advice, destination := "these values are only in the column other, where queries can read them", "directory"
+	if isTable {
+		destination = "table"
 	}
 	named := slices.DeleteFunc(slices.Clone(all), func(m columns.Misfit) bool {
 		return m.Kind != "" || m.Field == columns.OtherFields
 	})
-	if l.Schema == SchemaInfer && len(named) > 0 {
-		advice += " with --schema infer --types " + suggestTypes(l.Types, named)
+	switch {
+	case l.Schema == SchemaInfer && len(named) > 0:
+		advice = "these values are only in the column other. To have them in columns, export to a new " + destination +
+			" with --schema infer --types " + suggestTypes(l.Types, named)
+	case l.Schema != SchemaInfer && !isTable:
+		advice += ". If a newer schema has changed their fields, a new directory gets columns for it"
+	}
+	if isTable && !l.followsValues() {
+		advice += ". If their fields have changed types, --type-changes rewrite repairs the table"
 	}
 	return advice
 }

@@ -49,9 +49,12 @@ type Result struct {
 	Totals
 	Commits int // number of plans committed
 	Layout  Layout
-	// AsOf is the time up to which the export is complete: the destination contains all selected records that were
-	// committed before it. It is zero if the run failed before catching up, or if Waiting is not empty.
+	// AsOf is a time before which every selected record that was committed has been exported or counted as a misfit. It is
+	// zero if the run failed before catching up, if Waiting is not empty, or if open transactions have kept it from
+	// reaching a new goal of the Watermarks.
 	AsOf time.Time
+	// Completeness describes the destination after the run. It is zero if the export itself failed.
+	Completeness Completeness
 	// Diverged lists exported offset ranges whose records the log has since lost. Their rows stay in the destination.
 	Diverged []Range
 	// Unverified lists exported offset ranges that could not be checked against the log, which may now hold different
@@ -91,24 +94,32 @@ func (e *Export) note(format string, args ...any) {
 func (e *Export) All(ctx context.Context, topic Topic, request Request) (result Result, err error) {
 	// For a table, finish takes the lock for each plan: the lock is stored in the table's location, which may not exist
 	// yet.
-	if e.Table != nil {
-		if err = e.all(ctx, topic, request, &result); err != nil {
-			return result, err
-		}
-		err = e.repair(ctx, &result)
-		if result.Commits > 0 {
-			e.reportColdClass(ctx)
-			return result, errors.Join(err, e.Maintain(ctx, result.Layout))
-		}
-		return result, errors.Join(err, e.maintainIdle(ctx, result.Layout))
+	if e.Table == nil {
+		err = e.Ledger.Alone(ctx, e.Runner, e.IsDead, func() error {
+			plan, err := e.all(ctx, topic, request, &result)
+			if err == nil {
+				result.Completeness, err = e.Settle(ctx, plan)
+			}
+			return err
+		})
+		return result, err
 	}
-	err = e.Ledger.Alone(ctx, e.Runner, e.IsDead, func() error { return e.all(ctx, topic, request, &result) })
-	return result, err
+	plan, err := e.all(ctx, topic, request, &result)
+	if err != nil {
+		return result, err
+	}
+	repairErr := e.repair(ctx, &result)
+	result.Completeness, err = e.Settle(ctx, plan)
+	if result.Commits > 0 {
+		e.reportColdClass(ctx)
+		return result, errors.Join(repairErr, err, e.Maintain(ctx, result.Layout))
+	}
+	return result, errors.Join(repairErr, err, e.maintainIdle(ctx, result.Layout))
 }
 
-func (e *Export) all(ctx context.Context, topic Topic, request Request, result *Result) error {
+// all commits plans until it has made a new one, which it returns.
+func (e *Export) all(ctx context.Context, topic Topic, request Request, result *Result) (*Plan, error) {
 	for stale := 0; ; {
-		started := time.Now()
 		plan, resumed, err := e.Open(ctx, topic, request)
 		if err == nil && plan.Number != 0 {
 			err = e.finish(ctx, topic, plan, request.Jobs, result)
@@ -127,16 +138,13 @@ func (e *Export) all(ctx context.Context, topic Topic, request Request, result *
 			}
 		}
 		if err != nil {
-			return err
+			return nil, err
 		}
 		result.Layout, result.Waiting = plan.Layout, plan.Waiting
-		if resumed {
-			continue
+		if !resumed {
+			result.AsOf = plan.asOf
+			return plan, nil
 		}
-		if len(plan.Waiting) == 0 {
-			result.AsOf = started
-		}
-		return nil
 	}
 }
 

@@ -22,6 +22,12 @@ type receipt struct {
 	DataFiles []iceberg.DataFile `json:"data_files,omitempty"`
 }
 
+// commitDocument is the JSON document that marks a plan for plain files as committed.
+type commitDocument struct {
+	Totals
+	Completeness
+}
+
 func receiptKey(plan *Plan, r Range) string { return plan.workFolder() + plan.name(r) + ".json" }
 
 // receipt reads the receipt that marks range r as written. It returns nil if there is none, or if a file that it lists
@@ -78,7 +84,8 @@ func (l Ledger) commit(ctx context.Context, plan *Plan, ifUnfinished func(splits
 			return Totals{}, err
 		}
 	}
-	if _, err := l.create(ctx, doneKey(plan.Number), all.Totals); err != nil {
+	document := commitDocument{all.Totals, plan.completenessWith(all.Totals)}
+	if _, err := l.create(ctx, doneKey(plan.Number), document); err != nil {
 		return Totals{}, err
 	}
 	l.sweep(ctx, plan)

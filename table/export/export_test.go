@@ -142,7 +142,7 @@ func TestSchemasThatTakeTurnsMakeOneFileAndBadValuesStopOnlyTheFirstRun(t *testi
 	}
 	same(t, w.export().Files, 1)
 	w.add(0, "plain")
-	same(t, w.export(), Totals{Dead: 1})
+	same(t, w.export(), Totals{Dead: 1, Timestamps: &Timestamps{}})
 	w.checkEachOnce()
 }
 

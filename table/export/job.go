@@ -137,6 +137,7 @@ func (j *job) addBatch(batch record.Batch, wanted Range) error {
 		} else if !selected {
 			continue
 		}
+		j.made.see(it.Timestamp())
 		read := it.Record()
 		r.Timestamp, r.Key, r.Value, r.Headers = it.Timestamp(), read.Key, read.Value, r.Headers[:0]
 		for key, value := range read.Headers() {

@@ -40,8 +40,7 @@ type Layout struct {
 	// TimeOfDay is "text" to store time-of-day fields as strings, and "time" to give them that type. See Plan.timesAsText
 	// for the default.
 	TimeOfDay string `json:"time_of_day,omitempty"`
-	// MaxMisfits is the number of misfits (values that do not fit their columns) that the user accepts. Empty means 0, and
-	// -1 means no limit.
+	// MaxMisfits is the number of misfits that the user accepts. Empty means 0, and -1 means no limit.
 	MaxMisfits string `json:"max_misfits,omitempty"`
 	// FillDefaults applies when a Debezium source adds a column with a default value. If it is "false", existing rows stay
 	// null in that column instead of getting the default.

@@ -25,7 +25,11 @@ var errLogChanged = errors.New("a leader has changed meanwhile, so run the comma
 // planNext makes the plan that follows last, which is the newest committed plan or nil. If the log has lost exported
 // records, the plan starts at the point of divergence.
 func (e *Export) planNext(ctx context.Context, topic Topic, last *Plan, request Request) (*Plan, error) {
-	plannedMs, id := time.Now().UnixMilli(), request.TopicID.Hex()
+	goal, err := e.setGoal(ctx, request.TopicID)
+	if err != nil {
+		return nil, err
+	}
+	planned, id := time.Now(), request.TopicID.Hex()
 	// Read the leader epochs before the offsets. If a leader changes afterwards, verify rejects the plan.
 	logs, err := e.trace(ctx, last, id)
 	if err != nil {
@@ -40,7 +44,7 @@ func (e *Export) planNext(ctx context.Context, topic Topic, last *Plan, request 
 		return nil, err
 	}
 	marks, _ := last.marks(id)
-	behind := request.leavesRecords(marks)
+	behind, stable := request.leavesRecords(marks), request.stableOffsets()
 	for i := range request.Wanted {
 		// The epochs have been compared, so skip the check against the end offset, which an open transaction may hold back.
 		if _, ok := loss.ends[request.Wanted[i].Partition]; ok {
@@ -56,13 +60,24 @@ func (e *Export) planNext(ctx context.Context, topic Topic, last *Plan, request 
 		return nil, err
 	}
 	plan.Waiting, plan.Unverified = waiting, loss.unverified
+	switch {
+	case len(waiting) > 0:
+	case goal == nil:
+		plan.asOf = planned
+	default:
+		plan.asOf = e.Watermarks.reach(goal, stable)
+		plan.Reaches = plan.asOf.UTC()
+	}
 	if e.Table != nil {
-		plan.Table = plan.tablePlan(last, plannedMs, behind || len(waiting) > 0)
+		plan.Table = plan.tablePlan(last, planned.UnixMilli(), behind || len(waiting) > 0)
 	}
 	plan.setLost(loss.lost)
-	// Verify now, because a plan for plain files cannot be dropped once it is stored.
 	plan.mark(last, from, request, logs)
-	if e.Table == nil && plan.Number != 0 {
+	if e.Table == nil && last != nil {
+		err = e.Ledger.carry(ctx, last, plan)
+	}
+	// Verify now, because a plan for plain files cannot be dropped once it is stored.
+	if err == nil && e.Table == nil && plan.Number != 0 {
 		err = e.verify(ctx, plan, errLogChanged)
 	}
 	return plan, err

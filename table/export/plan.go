@@ -47,6 +47,10 @@ type Plan struct {
 	// Unverified are exported ranges in which the log may have diverged, although the leader epochs cannot confirm it.
 	// They are not exported again.
 	Unverified []Range `json:"unverified,omitempty"`
+	// Reaches is a time before which every selected record that was committed is below Next, or zero.
+	Reaches time.Time `json:"reaches,omitzero"`
+	// Before describes plain files as the previous commit has left them. A table stores that itself.
+	Before Completeness `json:"before,omitzero"`
 	// Table holds the Iceberg-specific part of the plan. It is nil for plain files.
 	Table *TablePlan `json:"table,omitempty"`
 	// Waiting are ranges of deleted records that an undo can still bring back. The plan stops before them instead of
@@ -55,8 +59,13 @@ type Plan struct {
 	// Unseen are the fields in Layout.Types that got a column in this plan although no sampled record contains them.
 	Unseen []string `json:"-"`
 
-	seen *sampled // the sample; kept until the plan is begun
+	seen *sampled  // the sample; kept until the plan is begun
+	asOf time.Time // see Result.AsOf
 }
+
+// IsHeldBack reports whether open transactions have kept a plan that was just made from reaching a new goal of the
+// Watermarks.
+func (p *Plan) IsHeldBack() bool { return p.asOf.IsZero() && len(p.Waiting) == 0 }
 
 // Split is the work of one task: one large range, or small ones of several partitions.
 type Split struct {
@@ -194,18 +203,44 @@ type Totals struct {
 	// Export.Erased. Compacted is the number of those that a commit has counted as missed.
 	Absent    map[int32]int64 `json:"absent,omitempty"`
 	Compacted int64           `json:"-"`
+	// Unapplied is the number of dead letters that Misfits already counts, as changes that were not applied.
+	Unapplied int64 `json:"-"`
 	// Removed is the number of table rows that upserts have replaced or deleted.
 	Removed int64 `json:"removed,omitempty"`
 	// Misfits counts the values that are only in the column "other" and, for upserts, the placeholders and unapplied
 	// changes.
 	Misfits []columns.Misfit `json:"misfits,omitzero"`
+	// Timestamps spans the timestamps of the exported records. An old one reveals a late record. It is nil if no record
+	// has a timestamp.
+	Timestamps *Timestamps `json:"timestamps,omitempty"`
+}
+
+// Timestamps are the oldest and the newest timestamp of some records, in Unix milliseconds.
+type Timestamps struct {
+	OldestMs int64 `json:"oldest_ms"`
+	NewestMs int64 `json:"newest_ms"`
+}
+
+// see extends t.Timestamps to a record's timestamp.
+func (t *Totals) see(timestampMs int64) {
+	switch span := t.Timestamps; {
+	case timestampMs == columns.NoTimestamp:
+	case span == nil:
+		t.Timestamps = &Timestamps{OldestMs: timestampMs, NewestMs: timestampMs}
+	default:
+		span.OldestMs, span.NewestMs = min(span.OldestMs, timestampMs), max(span.NewestMs, timestampMs)
+	}
 }
 
 // Add adds more to t.
 func (t *Totals) Add(more Totals) {
 	t.Rows, t.Files, t.Bytes, t.Dead = t.Rows+more.Rows, t.Files+more.Files, t.Bytes+more.Bytes, t.Dead+more.Dead
 	t.Gaps, t.Removed = append(t.Gaps, more.Gaps...), t.Removed+more.Removed
-	t.Compacted += more.Compacted
+	t.Compacted, t.Unapplied = t.Compacted+more.Compacted, t.Unapplied+more.Unapplied
+	if span := more.Timestamps; span != nil {
+		t.see(span.OldestMs)
+		t.see(span.NewestMs)
+	}
 	for partition, offsets := range more.Absent {
 		if t.Absent == nil {
 			t.Absent = map[int32]int64{}

@@ -32,6 +32,10 @@ const keyPostponed = "firn.repair-postponed"
 // outcome in the table. Below it, checking the files again in every run is cheaper than the commit.
 const manyFiles = 500
 
+// countedOnly is a stored value of repairMark.basis. It means that misfits were counted but not repaired, so a repair
+// must examine the whole table.
+const countedOnly = 1
+
 // repairMark identifies the snapshot up to which a table has been repaired, that is, its misfits have been moved from
 // the column "other" into typed columns. The misfits that remain are all counted, and cannot be moved unless the
 // columns or options change.
@@ -77,20 +81,17 @@ func (p *Plan) newRepair() *rewrite.Repair {
 // values were missed by a plan's sample, or were written before type changes were enabled for the table.
 func (e *Export) repair(ctx context.Context, result *Result) error {
 	t := e.Table
-	if result.Layout.Schema == SchemaRaw || t.loaded == nil || t.loaded.Current() == nil {
+	if !result.Layout.followsValues() || t.loaded == nil || t.loaded.Current() == nil {
 		return nil
 	}
 	mark, counted := repairMarkOf(t.loaded)
 	clean := mark.basis != countedOnly && !slices.ContainsFunc(MisfitsOf(t.loaded), isInOther)
-	if counted && (clean || !result.Layout.followsValues()) {
+	if counted && clean {
 		return nil
 	}
 	plan, err := t.committed()
-	if err != nil || plan == nil {
+	if err != nil || plan == nil || plan.newRepair() == nil {
 		return err
-	}
-	if plan.newRepair() == nil {
-		return e.countOther(ctx, plan)
 	}
 	now := repairMark{t.loaded.Current().SequenceNumber, plan.repairBasis()}
 	if now == mark || now == t.repaired || t.isPostponed(now.basis) {

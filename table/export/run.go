@@ -27,6 +27,9 @@ type Export struct {
 	// Lineage is used to detect that a log has lost exported records. If it is nil, such a loss goes unnoticed once the
 	// log has grown past the export position again.
 	Lineage Lineage
+	// Watermarks decides how far Completeness.Through advances. It must be nil unless the requests want every partition
+	// up to its last stable offset.
+	Watermarks *Watermarks
 	// Kept returns the hidden records that stay until the table has them. A run never commits a gap in them. It is nil
 	// unless the cluster manages the table.
 	Kept func(context.Context) ([]Range, error)
@@ -83,7 +86,10 @@ func (e *Export) RunSplits(ctx context.Context, plan *Plan, splits SplitRange, j
 // Run writes the files for some ranges of a plan, with up to jobs in parallel. Finished ranges are skipped, but
 // included in the totals.
 func (e *Export) Run(ctx context.Context, plan *Plan, ranges []Range, jobs int) (Totals, error) {
-	if plan.Layout.Upserts() && len(ranges) > 0 {
+	if len(ranges) == 0 { // a plan without records must not need the schema registry
+		return Totals{}, nil
+	}
+	if plan.Layout.Upserts() {
 		return Totals{}, errUpsertInSteps
 	}
 	schemas, err := e.schemas(ctx, plan.Layout)
@@ -91,7 +97,7 @@ func (e *Export) Run(ctx context.Context, plan *Plan, ranges []Range, jobs int) 
 		return Totals{}, err
 	}
 	var found loss
-	if plan.Table == nil && len(ranges) > 0 {
+	if plan.Table == nil {
 		if found, err = e.comparePlan(ctx, plan); err != nil {
 			return Totals{}, err
 		}

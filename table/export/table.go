@@ -36,11 +36,14 @@ type Table struct {
 	Part *SplitRange
 	// ASCIINames means that new columns must have ASCII names.
 	ASCIINames bool
-	// CountsGaps makes the table count its gaps as misfits, for an export whose runs report to nobody.
-	CountsGaps bool
+	// InheritsMisfits accepts the misfits of inferred columns that the table has from release 0.8 or earlier. They made a
+	// managed table incomplete, but did not fail `firn export`.
+	InheritsMisfits bool
 
 	loaded  *iceberg.Table // nil until loaded, or if the table does not exist
 	guessed bool           // true if the export position came from the table properties, not from a snapshot
+
+	unstored unstored
 
 	unsampled []Range // records that the next plan must include in its sample
 
@@ -221,6 +224,7 @@ func (p *Plan) options() map[string]string {
 // ids that the plan's files will have.
 func (t *Table) Begin(ctx context.Context, plan *Plan, pin json.RawMessage) error {
 	definition := iceberg.Definition{Fields: wantedFields(plan.tableColumns(), nil), Properties: plan.options()}
+	definition.Properties[keyInherited] = "0"
 	makeOptional(definition.Fields, iceberg.Struct)
 	if err := t.definePartitions(plan, &definition); err != nil {
 		return err
@@ -240,6 +244,7 @@ func (t *Table) Begin(ctx context.Context, plan *Plan, pin json.RawMessage) erro
 	}
 	wanted := plan.neededFields(table.Schema().Fields)
 	properties := overlay(adoptionProperties(table), plan.options())
+	properties[keyInherited] = strconv.FormatInt(t.inherited(table), 10)
 	if table, err = iceberg.EvolveSchema(ctx, t.Catalog, wanted, properties); err != nil {
 		return err
 	}

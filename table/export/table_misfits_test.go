@@ -53,21 +53,20 @@ func TestATableKeepsItsMisfitsUntilARepairOrARollback(t *testing.T) {
 	has(3)
 }
 
-func TestValuesThatAnEarlierReleaseLeftInOtherAreCountedWithoutARepair(t *testing.T) {
-	for value, want := range map[string]int64{`{"n":1.5}`: 1, `{"none":null,"empty":[]}`: 0} {
+// Releases before 0.5 counted nothing. Up to 0.8, a later run counted their values, and marked them as not repaired.
+func TestARepairFindsValuesThatAnEarlierReleaseLeftInOther(t *testing.T) {
+	for _, mark := range []string{"", "2:1"} {
 		w := inferredTable(t, Layout{TypeChanges: TypesOther}, `{"n":1}`)
-		w.add(0, value)
+		w.add(0, `{"n":1.5}`, `{"none":null,"empty":[]}`)
 		w.export()
-		_, err := iceberg.WithProperties(t.Context(), catalogOf(w.bucket), w.table(), map[string]string{keyMisfits: "", keyRepaired: ""})
+		_, err := iceberg.WithProperties(t.Context(), catalogOf(w.bucket), w.table(), map[string]string{keyMisfits: "", keyRepaired: mark})
 		must(t, err)
 		files := w.keys("data/")
-		for range 2 {
-			w.export()
-			same(t, CountMisfits(MisfitsOf(w.table())), want)
-		}
+		w.export()
 		same(t, w.keys("data/"), files)
 		w.request.Layout.TypeChanges = TypesRewrite
 		w.export()
+		w.checkColumn("n", "double: 1 1.5 -")
 		w.checkInOther(0)
 	}
 }

@@ -4,18 +4,20 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/firnlog/firn/table/iceberg"
 )
 
-// Snapshot summary keys for a plan's dead letter count, its gaps, and the ranges in which the log has diverged.
+// Snapshot summary keys for a plan's dead letter count, its gaps, the ranges in which the log has diverged, and the
+// timestamps of its records.
 const (
 	keyDead     = "firn.dead"
 	keyGaps     = "firn.gaps"
 	keyDiverged = "firn.diverged"
+	keyOldestMs = "firn.oldest-ms"
+	keyNewestMs = "firn.newest-ms"
 )
 
 // maxSummaryRanges limits the offset ranges listed in a snapshot summary.
@@ -75,7 +77,7 @@ func (t *Table) commit(ctx context.Context, plan *Plan, files filesFunc) (Totals
 		if err := plan.describeRecreation(change, table); err != nil {
 			return nil, err
 		}
-		addMisfits(change, table, slices.Concat(counted.Misfits, t.gapMisfits(counted)))
+		t.addCompleteness(change, plan, counted)
 		moveStart(change, table, counted.Gaps)
 		if len(plan.Table.Diverged) > 0 {
 			change.Properties[keyLostEnd] = lostEnds(table, plan.Table.Diverged).String()
@@ -146,6 +148,10 @@ func (p *Plan) describe(change *iceberg.Change, table *iceberg.Table, totals Tot
 			change.Summary[key] = value
 		}
 	}
+	if span := totals.Timestamps; span != nil {
+		change.Summary[keyOldestMs] = strconv.FormatInt(span.OldestMs, 10)
+		change.Summary[keyNewestMs] = strconv.FormatInt(span.NewestMs, 10)
+	}
 }
 
 func rangesText(ranges []Range) string {
@@ -167,6 +173,9 @@ func totalsOf(s *iceberg.Snapshot) (totals Totals) {
 	}
 	totals.Rows, totals.Files = count("added-records"), int(count("added-data-files"))
 	totals.Bytes, totals.Dead = count("added-files-size"), count(keyDead)
+	if s.Summary[keyOldestMs] != "" {
+		totals.Timestamps = &Timestamps{OldestMs: count(keyOldestMs), NewestMs: count(keyNewestMs)}
+	}
 	for item := range strings.SplitSeq(s.Summary[keyGaps], ",") {
 		var gap Range
 		if _, err := fmt.Sscanf(item, "%d:%d:%d", &gap.Partition, &gap.From, &gap.To); err == nil {

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/firnlog/firn/table/columns"
@@ -15,6 +16,16 @@ import (
 // snapshot expiry.
 const keyMisfits = "firn.misfits"
 
+// keyInherited is the table property with the result of Table.inherited, as of the last plan.
+const keyInherited = "firn.inherited-misfits"
+
+// The kinds of misfits, besides columns.Gap, that count whole records or offsets.
+const (
+	deadLetter columns.MisfitKind = "dead"
+	diverged   columns.MisfitKind = "diverged"
+	unverified columns.MisfitKind = "unverified"
+)
+
 // MisfitsOf returns the misfits that a table's main branch has received, and that no repair has removed.
 func MisfitsOf(table *iceberg.Table) []columns.Misfit { return parseMisfits(misfitsText(table)) }
 
@@ -22,11 +33,14 @@ func MisfitsOf(table *iceberg.Table) []columns.Misfit { return parseMisfits(misf
 // user has chosen --type-changes add. These extra entries are not stored, because they depend on the schema and not on
 // the snapshots.
 func ReportedMisfits(table *iceberg.Table) []columns.Misfit {
-	list := MisfitsOf(table)
+	return append(MisfitsOf(table), splitsOf(table)...)
+}
+
+func splitsOf(table *iceberg.Table) (list []columns.Misfit) {
 	var schema columns.Schema
 	if layoutOf(table).TypeChanges == TypesAdd || json.Unmarshal([]byte(table.Properties[keyColumns]), &schema) != nil ||
 		len(schema) == 0 || schema.Check() != nil { // the next export run reports a corrupt keyColumns
-		return list
+		return nil
 	}
 	for _, paths := range matchColumns(schema, table.Schema().Fields, false).SplitFields() {
 		list = append(list, columns.Misfit{
@@ -42,20 +56,54 @@ func isSplit(m columns.Misfit) bool { return m.Kind == columns.Split }
 
 // isMark reports whether a misfit may count headers in the table's rows.
 func isMark(m columns.Misfit) bool {
-	return m.Kind != "" && m.Kind != columns.Rekeyed && m.Kind != columns.Gap
+	return m.Kind == columns.Placeholder || m.Kind == columns.Unapplied
 }
 
-// gapMisfits returns the misfit that counts the offsets that a commit has missed, or nil if there are none or the table
-// does not count them.
-func (t *Table) gapMisfits(totals Totals) []columns.Misfit {
-	if !t.CountsGaps || len(totals.Gaps) == 0 && totals.Compacted == 0 {
-		return nil
+// misfitsOf returns all misfits that the plan's commit adds, given its totals.
+func (p *Plan) misfitsOf(totals Totals) []columns.Misfit {
+	misfits := slices.Clone(totals.Misfits)
+	add := func(kind columns.MisfitKind, count int64, advice string) {
+		if count > 0 {
+			misfits = append(misfits, columns.Misfit{Kind: kind, Values: count, Advice: advice})
+		}
 	}
-	m := columns.Misfit{Kind: columns.Gap, Values: totals.Compacted, Advice: "to fill a gap, produce its records again"}
-	for _, gap := range totals.Gaps {
-		m.Values += gap.To - gap.From
+	add(deadLetter, totals.Dead-totals.Unapplied, DeadLetterPrefix+" has each dead letter with its reason")
+	add(columns.Gap, CountOffsets(totals.Gaps)+totals.Compacted, "to fill a gap, produce its records again")
+	add(diverged, CountOffsets(p.Lost()), "the rows of lost records stay, and their offsets may appear twice")
+	add(unverified, CountOffsets(p.Unverified), "a new export gets the records that the log has now")
+	return misfits
+}
+
+// CountOffsets returns the number of offsets in some ranges.
+func CountOffsets(ranges []Range) (offsets int64) {
+	for _, r := range ranges {
+		offsets += r.To - r.From
 	}
-	return []columns.Misfit{m}
+	return offsets
+}
+
+// accepts reports whether the loaded table counts as complete with the given options and misfits.
+func (t *Table) accepts(layout Layout, misfits []columns.Misfit) bool {
+	return layout.Tolerates(misfits) || areOfColumns(misfits) && CountMisfits(misfits) <= t.inherited(t.loaded)
+}
+
+// inherited returns how many misfits of a table's columns count as accepted because of InheritsMisfits. The number
+// falls with a repair, so that it does not cover later misfits.
+func (t *Table) inherited(table *iceberg.Table) int64 {
+	misfits := ReportedMisfits(table)
+	if text, stored := table.Properties[keyInherited]; stored {
+		count, _ := strconv.ParseInt(text, 10, 64) // a corrupt number accepts nothing
+		return min(count, CountMisfits(misfits))
+	}
+	if t.InheritsMisfits && layoutOf(table).Schema == SchemaInfer && areOfColumns(misfits) {
+		return CountMisfits(misfits)
+	}
+	return 0
+}
+
+// areOfColumns reports whether all misfits are values that did not fit their first column.
+func areOfColumns(misfits []columns.Misfit) bool {
+	return !slices.ContainsFunc(misfits, func(m columns.Misfit) bool { return !isInOther(m) && !isSplit(m) })
 }
 
 func misfitsText(table *iceberg.Table) string {
@@ -108,10 +156,14 @@ func addMisfits(change *iceberg.Change, table *iceberg.Table, more []columns.Mis
 	setMisfits(change, table, list)
 }
 
-// carryMisfits copies the table's current misfit counts into summary, for a snapshot that does not change them.
+// carryMisfits copies the table's current misfit counts, and the time through which it is complete, into summary. It is
+// for a snapshot that changes neither.
 func carryMisfits(summary map[string]string, table *iceberg.Table) map[string]string {
 	if text := misfitsText(table); text != "" {
 		summary[keyMisfits] = text
+	}
+	if through := ThroughOf(table); !through.IsZero() {
+		summary[keyThrough] = FormatTime(through)
 	}
 	return summary
 }

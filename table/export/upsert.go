@@ -269,6 +269,7 @@ func (u *upsertJob) add(r *columns.Record) error {
 		return err
 	}
 	if u.plan.Layout.Mode == ModeDebezium && !connect.IsNoChange(reason) {
+		u.made.Unapplied++
 		u.made.Misfits = columns.AddMisfit(u.made.Misfits, columns.Misfit{
 			Kind: columns.Unapplied, Values: 1,
 			Advice: "the events are dead letters: remove the reason that they give, and take an incremental snapshot",

@@ -138,7 +138,7 @@ func TestAChangeEventThatIsADeadLetterIsCounted(t *testing.T) {
 	w.put(0, "k", `{"op":"u","after":null}`)
 	w.put(0, "", `{"op":"m"}`)
 	w.export()
-	w.checkCounted("unapplied  1")
+	w.checkCounted("dead  1, unapplied  1")
 }
 
 func TestAProtobufKeyKeepsItsRowWhenItGainsAField(t *testing.T) {

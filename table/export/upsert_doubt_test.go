@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/firnlog/firn/internal/testing/defect"
-	"github.com/firnlog/firn/table/iceberg"
 	"github.com/firnlog/firn/table/typed/typedtest"
 )
 
@@ -108,20 +107,6 @@ func TestDebeziumsNanosecondsStayInOther(t *testing.T) {
 		`"name":"io.debezium.time.NanoTimestamp"}]}`, `{"op":"c","after":{"at":1359626400123456789}}`))
 	w.export()
 	w.checkOrders(`k 0  0 {"at":"2013-01-31T10:00:00.123456789"}`)
-}
-
-func TestAPartialCountOfEarlierMisfitsCausesAWarning(t *testing.T) {
-	for limit, partial := range map[string]bool{"": false, "10": true} {
-		w := inferredTable(t, Layout{TypeChanges: TypesOther, RewriteMaxBytes: limit}, `{"n":1}`)
-		for _, value := range []string{`{"n":1.5}`, `{"none":null}`} {
-			w.add(0, value)
-			w.export()
-		}
-		_, err := iceberg.WithProperties(t.Context(), catalogOf(w.bucket), w.table(), map[string]string{keyMisfits: "", keyRepaired: ""})
-		must(t, err)
-		w.export()
-		w.checkNoted("not counted in 1 file", partial)
-	}
 }
 
 func TestARowFromBeforeAllRememberedRemovalsCausesAWarning(t *testing.T) {

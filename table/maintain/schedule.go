@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/firnlog/firn/table/iceberg"
@@ -45,8 +46,10 @@ func readPlanned(ctx context.Context, t *iceberg.Table, list []iceberg.Manifest)
 	}
 	var n plannedNote
 	valid := json.Unmarshal(data, &n) == nil && n.TableUUID == t.UUID && n.SequenceNumber > 0
-	if valid && (time.Since(time.UnixMilli(n.TimeMs)).Abs() < planInterval ||
-		n.NothingDue && n.SequenceNumber == t.Current().SequenceNumber) {
+	// Manifests tell whether the files have changed, because an idle table gets snapshots without any.
+	unchanged := n.SequenceNumber <= t.Current().SequenceNumber &&
+		!slices.ContainsFunc(list, func(m iceberg.Manifest) bool { return m.SequenceNumber > n.SequenceNumber })
+	if valid && (time.Since(time.UnixMilli(n.TimeMs)).Abs() < planInterval || n.NothingDue && unchanged) {
 		return n, nil
 	}
 	return due, nil

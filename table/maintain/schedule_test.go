@@ -47,6 +47,10 @@ func TestPlanningCoversAllFilesOnlyOnceAnHour(t *testing.T) {
 		w.expect(strings.Replace(note, w.load().UUID, "UUID", 1), plannedGolden)
 		time.Sleep(2 * planInterval)
 		w.expect(maintainRecent(), Report{}) // nothing has changed
+		must(iceberg.Update(t.Context(), w.catalog, func(*iceberg.Table) (*iceberg.Change, error) {
+			return &iceberg.Change{Rewrite: true}, nil
+		}))
+		w.expect(maintainRecent(), Report{}) // nor with a snapshot that has the same files
 		w.add(2, 1)
 		w.maintain()
 		for range mergeCount - 1 {

@@ -18,9 +18,6 @@ type Repair struct {
 	Declared bool
 	// Needs, if not nil, collects the column types needed for the values that still do not fit.
 	Needs columns.Needs
-	// CountOnly makes Survey count the misfits of every file, and return no files to rewrite. Each row that a repair would
-	// change counts as one more misfit.
-	CountOnly bool
 
 	// Moved counts the rows in which values were moved out of "other". Misfits counts the values that remain there.
 	Moved   int64
@@ -104,9 +101,6 @@ func (r *Repair) Survey(ctx context.Context, table *iceberg.Table, data []iceber
 				return err
 			}
 			moved, kinds := file.Apply(rows)
-			if moved && r.CountOnly {
-				r.Misfits = columns.AddMisfit(r.Misfits, columns.Misfit{Field: columns.OtherFields, Values: 1, Fits: columns.JSON})
-			}
 			changes = changes || moved
 			if kinds != 0 && see != nil {
 				see(Leftover{
@@ -116,7 +110,7 @@ func (r *Repair) Survey(ctx context.Context, table *iceberg.Table, data []iceber
 			}
 			return nil
 		})
-		if changes && !r.CountOnly {
+		if changes {
 			changed = append(changed, in.listed)
 		} else {
 			r.end(file)

@@ -1122,6 +1122,7 @@ export type TopicTable = {
   broker: number;
   state: string;
   reason?: string;
+  complete_through?: string;
   lag_ms: number;
   rows: number;
   dead_letters: number;

@@ -22,10 +22,11 @@ func Command() *cobra.Command {
 			"--mode debezium, it has the newest row of each key.\n\n" +
 			"Remote segments are read directly from the bucket, and the rest through the Kafka protocol. So the command\n" +
 			"also works on topics that are not tiered, and on other Kafka clusters.\n\n" +
-			"A record that cannot be converted to a row " +
-			"goes to " + export.DeadLetterPrefix + " with the reason. The exit status is 3 if that\n" +
-			"happened, if records were deleted before they were exported, or if values of a declared schema are not in\n" +
-			"their columns.\n\n" +
+			"After exit status 0, the destination has every selected record that was committed before complete_through,\n" +
+			"apart from accepted misfits. Misfits are values that are not in their columns, records that were deleted\n" +
+			"before the export or lost after it, and records that cannot be converted to rows, which go to " +
+			export.DeadLetterPrefix + ".\n" +
+			"Every run exits with 3 while the destination has more of them than --max-misfits.\n\n" +
 			"With --schema infer, a value that does not fit its column is null there and is kept in the column other.\n" +
 			"The command reports such values by field. --types sets the type of a column in advance.\n\n" +
 			"With --schema registry, columns have the types of the records' schemas and follow new versions. A run fails\n" +
@@ -70,17 +71,25 @@ func (s *session) exportAll() (*result, error) {
 	done := s.newResult(s.in.Topic)
 	done.Add(all.Totals)
 	done.layout, done.Diverged, done.Unverified, done.Waiting = all.Layout, all.Diverged, all.Unverified, all.Waiting
+	done.setCompleteness(all.Completeness)
+	if s.Watermarks == nil {
+		done.CompleteThrough = ""
+	}
+	finished := err == nil || errors.Is(err, export.ErrMaintenance)
+	if finished && s.flags.every == 0 && all.AsOf.IsZero() && len(all.Waiting) == 0 {
+		done.held = s.heldBack()
+	}
+	s.noteLosses(done)
 	s.noteMisfits(done)
 	s.countUnmatched(done)
 	done.countReads(&s.in.Batches)
 	if err == nil {
 		return done, done.problems()
 	}
-	// Report problems such as gaps now: they belong to a committed plan, so the next export will not report them.
 	if problems := done.problems(); problems != nil {
 		s.note("%s", problems)
 	}
-	if errors.Is(err, export.ErrMaintenance) {
+	if finished {
 		return done, err
 	}
 	return nil, s.explain(err)

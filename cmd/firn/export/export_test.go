@@ -224,7 +224,7 @@ func TestOnlyCommittedTransactionsAreExported(t *testing.T) {
 	}{{"a", kgo.TryCommit}, {"aborted", kgo.TryAbort}, {"b", kgo.TryCommit}} {
 		must(t, producer.BeginTransaction())
 		c.produce(producer, 0, step.value)
-		c.export("t --to out", 0, "no new rows")
+		c.export("t --to out --timeout 0", cli.ExitPartial, "no new rows")
 		must(t, producer.EndTransaction(t.Context(), step.end))
 		c.await(int64(2*i+2), func() (kadm.ListedOffsets, error) { return c.admin.ListCommittedOffsets(t.Context(), "t") })
 		c.export("t --to out", 0, "")
@@ -264,7 +264,7 @@ func TestStepsMayBeRepeatedAndAPlanMayBeGivenUp(t *testing.T) {
 	c.produce(c.connect(), 0, "z")
 	c.export("t --to out", 1, "--give-up")
 	c.export("commit out --give-up", cli.ExitPartial, "offsets 24 to 24")
-	if out := c.export("t --to out -o end", 0, "has a different id"); !bytes.Contains(out, []byte("exported 1 row ")) {
+	if out := c.export("t --to out -o end --max-misfits 1", 0, "has a different id"); !bytes.Contains(out, []byte("exported 1 row ")) {
 		t.Errorf("%s", out)
 	}
 }
@@ -296,6 +296,7 @@ func TestDeadLettersCanBeProducedAndMistakesAreNamed(t *testing.T) {
 		"t": "--to is missing", "t --to hdfs:///t": "export to a directory", "t --to new --text --binary": "exclusive",
 		"t --to new --schema x": "raw, infer", "t --to new -j 0": "--jobs", "t --to new --split-size 256": "at least",
 		"t --to new --no-broker": "--from-bucket URL", "t --to new --limit fast": "number of bytes", "run out": "--split is missing",
+		"t --to new --timeout -1s": "negative", "t --to new --timeout 1s --every 1m": "--timeout cannot be combined",
 	} {
 		c.export(line, cli.ExitUsage, want)
 	}
@@ -314,12 +315,12 @@ func TestMisfitsAreReportedAndTypesCanBeDeclared(t *testing.T) {
 	c.export("plan t --to inferred", 0, "")
 	c.export("run inferred --split 0", 0, `field "price": 2 values did not fit its column of type long`)
 	var done result
-	must(t, json.Unmarshal(c.export("commit inferred -f json", 0, `--types "price=double"`), &done))
+	must(t, json.Unmarshal(c.export("commit inferred -f json", cli.ExitPartial, `--types "price=double"`), &done))
 	if fmt.Sprint(done.Misfits) != "[{price long 2 double  }]" {
 		t.Errorf("misfits: %v", done.Misfits)
 	}
 	c.produce(c.client, 0, `{"price":0.25}`)
-	c.export("t --to inferred", 0, "1 value did not fit")
+	c.export("t --to inferred", cli.ExitPartial, "3 values did not fit")
 
 	c.export("t --to declared -f json", 0, `"misfits": []`)
 	var prices []float64
@@ -363,6 +364,6 @@ func TestTheTypesThatAReportSuggestsAreAccepted(t *testing.T) {
 	c.export("t --to first --schema infer --types p=double", 0, "")
 	c.produce(c.client, 0, `{"l":[{"a":0.5},3],"list":0.5}`, `{"l":7,"a,b":0.5}`)
 	const types = `"a,b=double",l=json,list=double,p=double`
-	c.export("t --to first", 0, "--types '"+types+"'")
+	c.export("t --to first", cli.ExitPartial, "--types '"+types+"'")
 	c.export("t --to second --schema infer -f json --types "+types, 0, `"misfits": []`)
 }

@@ -22,6 +22,8 @@ const (
 	maxJobs = 1024
 	// leastSplitBytes is the minimum --split-size. It catches a size whose unit was forgotten.
 	leastSplitBytes = 1 << 10
+	// defaultTimeout is the default of --timeout. Most transactions end within seconds.
+	defaultTimeout = 30 * time.Second
 )
 
 // flags holds the flags of all export commands. Each command registers only the ones it needs.
@@ -35,6 +37,7 @@ type flags struct {
 	table        string
 	earlierTopic string
 	every        time.Duration
+	timeout      time.Duration
 	window       cli.WindowFlags
 	layout       export.Layout
 	encodings    reader.EncodingFlags
@@ -73,6 +76,8 @@ func (f *flags) addPlanFlags() {
 	set.BoolVar(&f.text, "text", false, "the same as --bytes text")
 	set.BoolVar(&f.binary, "binary", false, "the same as --bytes binary")
 	set.Var(&f.splitBytes, "split-size", "size of a split, as stored in the log (default up to 256MiB)")
+	set.DurationVar(&f.timeout, "timeout", defaultTimeout,
+		"how long to wait for transactions that are open at the start; if one stays open, exit with 3")
 	f.AddLeaseFlag()
 	f.cmd.ValidArgsFunction = cli.CompleteTopics(f.Brokers, 1)
 }
@@ -123,6 +128,10 @@ func (f *flags) checkPlan() error {
 		return errors.New("--catalog cannot be combined with --iceberg=false")
 	case f.changed("every") && f.every < time.Second:
 		return errors.New("--every must be at least 1s")
+	case f.timeout < 0:
+		return errors.New("--timeout must not be negative")
+	case f.changed("timeout") && f.changed("every"):
+		return errors.New("--timeout cannot be combined with --every, whose next run gets what a transaction holds back")
 	case f.to == "" && f.catalog == "":
 		return errors.New("--to is missing: specify a directory, or s3://BUCKET/PREFIX")
 	case f.changed("split-size") && f.splitBytes < leastSplitBytes:
@@ -157,6 +166,12 @@ func (f *flags) setSelection() (err error) {
 		cli.NoteTimeRange(f.cmd.ErrOrStderr(), f.Offsets)
 	}
 	return err
+}
+
+// wantsAll reports whether the export reads every partition up to its last stable offset. Only then can it tell through
+// which time the destination is complete.
+func (f *flags) wantsAll() bool {
+	return !f.NoBroker && len(f.Partitions) == 0 && f.Offsets.To.Kind == records.AtEnd
 }
 
 func (f *flags) setBytes() error {

@@ -2,6 +2,7 @@ package export
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/spf13/cobra"
 
@@ -32,13 +33,19 @@ func planCommand() *cobra.Command {
 		defer s.close()
 		request := s.request()
 		request.InSteps = true
-		plan, _, err := s.Open(s.ctx, s, request)
+		plan, resumed, err := s.Open(s.ctx, s, request)
 		s.noteDoubts()
+		if err == nil && plan.Number == 0 { // such a plan is not stored, so its commit cannot learn what it has reached
+			_, err = s.Settle(s.ctx, plan)
+		}
 		if err != nil {
 			return nil, s.explain(err)
 		}
 		if err := s.in.Unread.Err(s.in.Topic); err != nil {
 			return newPrintedPlan(plan, s.destination), cli.Partial(err)
+		}
+		if !resumed && plan.IsHeldBack() {
+			return newPrintedPlan(plan, s.destination), cli.Partial(s.heldBack())
 		}
 		return newPrintedPlan(plan, s.destination), nil
 	})
@@ -80,12 +87,18 @@ func (s *session) Complete(ctx context.Context, last *export.Plan, request *expo
 		from[w.Partition] = request.Start(last, w)
 		idle = idle && from[w.Partition] >= w.To
 	}
-	if !idle {
+	if !idle || s.Watermarks != nil { // a superseded cluster is idle, but cannot tell that the table is complete
 		if err := s.checkOwner(ctx); err != nil {
 			return err
 		}
 	}
 	return s.in.TakePin(from)
+}
+
+// heldBack returns the reason for exit status 3 if a transaction has outlasted --timeout.
+func (s *session) heldBack() error {
+	return fmt.Errorf("a transaction is still open after %v, so committed records may be missing: repeat the export "+
+		"later, or raise --timeout", s.flags.timeout)
 }
 
 // warnOfCompaction prints the warning about compaction, once for each command.

@@ -26,10 +26,15 @@ type result struct {
 
 	// Table is set for an Iceberg table.
 	Table *printedTable `json:"table,omitempty"`
-	// TableMisfits counts the values in the whole Iceberg table that do not fit their columns and have not been repaired,
-	// including those from earlier exports. It also lists fields that are split across several columns, unless
-	// --type-changes add accepts them.
+	// CompleteThrough is a time in RFC 3339. The destination has every selected record that was committed before it, apart
+	// from accepted misfits.
+	CompleteThrough string `json:"complete_through,omitempty"`
+	// TableMisfits lists all that the destination lacks, including what earlier runs have left out and what is accepted.
+	// MisfitCount is their sum.
 	TableMisfits []columns.Misfit `json:"table_misfits,omitempty"`
+	MisfitCount  int64            `json:"misfit_count"`
+	// Reason says why the destination is incomplete. It is empty if all misfits are accepted.
+	Reason string `json:"reason,omitempty"`
 	// Diverged lists exported offset ranges whose records the log has since lost. Their rows remain in the table.
 	Diverged []export.Range `json:"diverged,omitempty"`
 	// Unverified are exported offsets whose records may since have been replaced by a restore or an election. They are
@@ -45,6 +50,7 @@ type result struct {
 	brief  bool // omit the example queries
 	layout export.Layout
 	unread error // names the records that only the backup has
+	held   error // set if a transaction has outlasted --timeout
 }
 
 func (s *session) newResult(topic string) *result {
@@ -53,9 +59,16 @@ func (s *session) newResult(topic string) *result {
 	if s.Table != nil && s.Table.Loaded() != nil {
 		table := s.Table.Loaded()
 		r.Table = &printedTable{table.Location, table.MetadataLocation, s.destination, s.catalog}
-		r.TableMisfits = export.ReportedMisfits(table)
 	}
 	return r
+}
+
+func (r *result) setCompleteness(c export.Completeness) {
+	r.CompleteThrough = export.FormatTime(c.Through)
+	r.TableMisfits, r.MisfitCount = c.Misfits, export.CountMisfits(c.Misfits)
+	if reason, flag := c.Reason(); reason != "" {
+		r.Reason = reason + "; an export with " + flag + " accepts that"
+	}
 }
 
 func (r *result) countReads(from *source.Topic) {
@@ -99,90 +112,60 @@ func duckDBPath(location string) string {
 	return "az://" + strings.Replace(host, ".dfs.", ".blob.", 1) + "/" + container + rest[len(host):]
 }
 
-// problems returns the error for exit status 3 if the table lacks or may lack records, has more misfits than it
-// tolerates, or has rows whose records the log has lost.
+// problems returns the error for exit status 3 if the destination is incomplete, or if the run has left records out.
 func (r *result) problems() error {
-	var found []error
-	if r.unread != nil {
-		found = append(found, r.unread)
-	}
-	if err := r.skippedError(); err != nil {
-		found = append(found, err)
-	}
-	if r.Dead > 0 {
-		location := r.To
-		if r.Table != nil {
-			location = strings.TrimPrefix(r.Table.Location, "file://")
-		}
-		found = append(found, fmt.Errorf("%s did not fit the table: see %s/%s", human.Count(int(r.Dead), "record"), location,
-			export.DeadLetterPrefix))
-	}
-	if len(r.Diverged) > 0 {
-		found = append(found, fmt.Errorf("the log has lost exported records in %s, first %s: the table keeps their "+
-			"rows, and gets all new records, also at the same offsets", human.Count(len(r.Diverged), "partition"),
-			r.Diverged[0]))
-	}
-	if len(r.Unverified) > 0 {
-		first := r.Unverified[0]
-		found = append(found, fmt.Errorf("the table may lack records in %s, first in %s: it has too few leader "+
-			"epochs to tell whether a restore or an election has replaced them since their export. If so, export "+
-			"them to another destination with -p %d -o %d:%d", human.Count(len(r.Unverified), "partition"), first,
-			first.Partition, first.From, first.To))
-	}
+	found := []error{r.unread, r.skippedError(), r.held}
 	if len(r.Waiting) > 0 {
 		found = append(found, fmt.Errorf("%s were deleted before the export, and the table waits for them: "+
 			"`firn undo records %s` brings them back, and after `firn undo drop %[2]s` it continues without them",
 			r.Waiting[0], r.Topic))
 	}
-	if len(r.Gaps) > 0 {
-		var offsets int64
-		for _, gap := range r.Gaps {
-			offsets += gap.To - gap.From
+	if r.Reason != "" {
+		found = append(found, errors.New(r.Reason))
+	}
+	if err := errors.Join(found...); err != nil {
+		return cli.Partial(err)
+	}
+	return nil
+}
+
+// noteLosses says where the run's dead letters are, and at which offsets it has found records missing. Later runs know
+// only their number.
+func (s *session) noteLosses(r *result) {
+	if r.Dead > 0 {
+		location := r.To
+		if r.Table != nil {
+			location = strings.TrimPrefix(r.Table.Location, "file://")
 		}
-		found = append(found, fmt.Errorf("%s could no longer be read, first %s: export more often, or increase the topic's "+
-			"retention", human.Count(int(offsets), "offset"), r.Gaps[0]))
+		s.note("%s did not fit the table: see %s/%s", human.Count(r.Dead, "record"), location, export.DeadLetterPrefix)
 	}
-	if err := r.misfitProblem(); err != nil {
-		found = append(found, err)
+	if len(r.Diverged) > 0 {
+		s.note("the log has lost exported records in %s, first %s: the table keeps their rows, and gets all new records, "+
+			"also at the same offsets", human.Count(len(r.Diverged), "partition"), r.Diverged[0])
 	}
-	if found == nil {
-		return nil
+	if len(r.Unverified) > 0 {
+		first := r.Unverified[0]
+		s.note("the table may lack records in %s, first in %s: it has too few leader epochs to tell whether a restore or "+
+			"an election has replaced them since their export. If so, export them to another destination with -p %d -o %d:%d",
+			human.Count(len(r.Unverified), "partition"), first, first.Partition, first.From, first.To)
 	}
-	return cli.Partial(errors.Join(found...))
+	if len(r.Gaps) > 0 {
+		s.note("%s could no longer be read, first %s: export more often, or increase the topic's retention",
+			human.Count(export.CountOffsets(r.Gaps), "offset"), r.Gaps[0])
+	}
 }
 
-// allMisfits returns the misfits of the whole Iceberg table. For plain files or an uncommitted split, it returns only
-// the misfits of this export.
-func (r *result) allMisfits() []columns.Misfit {
-	if r.Table == nil || r.split {
-		return r.Misfits
-	}
-	return r.TableMisfits
-}
-
-// misfitProblem returns an error if the table has more misfits than the layout tolerates. With an inferred schema,
-// values that merely do not match their column's type are not an error.
-func (r *result) misfitProblem() error {
-	all := r.allMisfits()
-	if r.layout.Schema == "" || r.layout.Tolerates(all) || r.layout.Schema == export.SchemaInfer &&
-		!slices.ContainsFunc(all, func(m columns.Misfit) bool { return m.Kind != "" && m.Kind != columns.Split }) {
-		return nil
-	}
-	if at := slices.IndexFunc(all, func(m columns.Misfit) bool { return m.Kind == columns.Split }); at >= 0 {
-		return fmt.Errorf("the field %q has several columns, so queries on one can give wrong results; --type-changes add "+
-			"accepts that", all[at].Field)
-	}
-	return fmt.Errorf("the table's columns lack %d of the topic's values or changes, so queries can give wrong "+
-		"results; --max-misfits %[1]d accepts that", export.CountMisfits(all))
-}
-
-// noteMisfits warns about values that did not fit their columns, because queries on those columns miss them.
+// noteMisfits explains the destination's misfits if the run has added some, or if they are not accepted. For a split,
+// it explains only its own.
 func (s *session) noteMisfits(done *result) {
 	// Negative counts only correct the table's totals, so they are not shown.
 	done.Misfits = slices.DeleteFunc(done.Misfits, func(m columns.Misfit) bool { return m.Values <= 0 })
-	all := done.allMisfits()
-	if len(done.Misfits) == 0 && (s.misfitsNoted || done.layout.Schema == "" || done.layout.Tolerates(all)) {
+	if len(done.Misfits) == 0 && (s.misfitsNoted || done.Reason == "") {
 		return
+	}
+	all := done.TableMisfits
+	if done.split {
+		all = done.Misfits
 	}
 	s.misfitsNoted = true
 	for _, line := range done.layout.Explain(all, done.Table != nil) {

@@ -55,6 +55,12 @@ func (f *flags) begin(topic string) (*session, error) {
 	}
 	s := f.newSession()
 	s.destination = to
+	if f.wantsAll() {
+		s.Watermarks = &export.Watermarks{List: s.highWatermarks}
+		if f.every == 0 {
+			s.Watermarks.Timeout = f.timeout
+		}
+	}
 	if err := s.checkFileName(topic); err != nil {
 		return nil, err
 	}
@@ -69,6 +75,10 @@ func (f *flags) begin(topic string) (*session, error) {
 		return nil, err
 	}
 	return s, nil
+}
+
+func (s *session) highWatermarks(ctx context.Context) (map[int32]int64, error) {
+	return s.in.Batches.Brokers.HighWatermarks(ctx)
 }
 
 func (s *session) close() {

@@ -117,8 +117,7 @@ func commitCommand() *cobra.Command {
 		Short: "Commit a plan once all its splits are written",
 		Long: "Check that all files of a plan exist, record the commit in the destination, and release the pinned " +
 			"objects.\n" +
-			"The exit status is 3 if the plan has dead letters or gaps, or if values of a declared schema are not in their " +
-			"columns.\n\n" + planHelp,
+			"The exit status is 3 if the destination has more misfits than the plan's --max-misfits.\n\n" + planHelp,
 		Example: "  firn export plan flights --to out >plan.json\n" +
 			"  firn export run plan.json --splits 0:\n" +
 			"  firn export commit plan.json",
@@ -137,7 +136,7 @@ func commitCommand() *cobra.Command {
 func (s *session) commit(plan *export.Plan, giveUp bool) (*result, error) {
 	commit := s.Destination().Commit
 	if plan.Number == 0 {
-		return s.newResult(plan.Topic), nil
+		return s.report(s.newResult(plan.Topic))
 	}
 	if giveUp {
 		commit = s.Destination().GiveUp
@@ -157,8 +156,22 @@ func (s *session) commit(plan *export.Plan, giveUp bool) (*result, error) {
 	done := s.newResult(plan.Topic)
 	done.Add(totals)
 	done.layout, done.Diverged, done.Unverified = plan.Layout, plan.Lost(), plan.Unverified
-	s.noteMisfits(done)
-	return done, errors.Join(done.problems(), err)
+	done, problems := s.report(done)
+	return done, errors.Join(problems, err)
+}
+
+// report adds the destination's completeness to the result of a commit, and returns its problems.
+func (s *session) report(done *result) (*result, error) {
+	completeness, err := s.Completeness(s.ctx)
+	if err != nil {
+		return done, err
+	}
+	done.setCompleteness(completeness)
+	s.noteLosses(done)
+	if done.layout.Schema != "" { // a plan that had nothing to do has no layout, on which the advice depends
+		s.noteMisfits(done)
+	}
+	return done, done.problems()
 }
 
 // step is the action of `export run` or `export commit` on a plan, which may already be committed.

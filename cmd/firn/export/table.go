@@ -58,7 +58,9 @@ func (s *session) openTable() (err error) {
 		return err
 	}
 	s.opened = append(s.opened, s.catalog)
-	s.Table = &export.Table{Catalog: s.catalog, SelfMaintained: s.catalog.SelfMaintained, ASCIINames: s.catalog.ASCIINames}
+	s.Table = &export.Table{
+		Catalog: s.catalog, SelfMaintained: s.catalog.SelfMaintained, ASCIINames: s.catalog.ASCIINames, InheritsMisfits: true,
+	}
 	if s.flags.iceberg || d.catalog != "" {
 		return nil
 	}

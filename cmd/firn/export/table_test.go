@@ -47,7 +47,7 @@ func TestATableIsRememberedAndOtherDestinationsAreRejected(t *testing.T) {
 	c.awaitUpload(1)
 	c.export("t --to lake --iceberg --schema infer --partition-by day --http", cli.ExitPartial, "/lake/_firn/dead/")
 	c.checkPins(0)
-	c.export("t --to lake", 0, "select * from iceberg_scan('")
+	c.export("t --to lake --max-misfits 1", 0, "select * from iceberg_scan('")
 	c.produce(c.client, 0, `{"b":1}`)
 	c.exportRows("t --to lake", 0, 3)
 
@@ -102,7 +102,7 @@ func TestTheStepsOfAnExportWorkForTables(t *testing.T) {
 	c.produce(c.client, 0, "more")
 	c.export("plan t --to lake", 0, "")
 	c.export("commit lake --give-up", cli.ExitPartial, "missing: offsets 24 to 24")
-	c.exportRows("t --to lake", 0, 24)
+	c.exportRows("t --to lake", cli.ExitPartial, 24)
 }
 
 func TestExportsFollowARestoredCluster(t *testing.T) {
@@ -140,7 +140,7 @@ func TestExportsFollowARestoredCluster(t *testing.T) {
 	client := c.connect()
 	c.produce(client, 0, "c", "d", "e")
 
-	c.export("t --to early"+restored, 0, "exported 3 rows")
+	c.export("t --to early"+restored, cli.ExitPartial, "exported 3 rows")
 	c.export("t --to plain --from-bucket"+restored, cli.ExitPartial, lost)
 	c.export("plan t --to steps"+restored, 0, "")
 	c.export("run steps --split 0"+restored, 0, "exported 3 rows")
@@ -151,7 +151,7 @@ func TestExportsFollowARestoredCluster(t *testing.T) {
 	c.awaitUpload(4)
 	c.export(alone, cli.ExitPartial, lost)
 	for _, to := range []string{"plain", "early", "steps", "alone"} {
-		c.export("t --to "+to+restored, 0, "no new rows")
+		c.export("t --to "+to+" --max-misfits 2"+restored, 0, "no new rows")
 		c.checkValues(to, "a", "b", "lost", "lost", "c", "d", "e")
 	}
 
@@ -159,7 +159,7 @@ func TestExportsFollowARestoredCluster(t *testing.T) {
 	if fmt.Sprint(done.Diverged) != "[offsets 2 to 3 of partition 0]" {
 		t.Errorf("%+v", done)
 	}
-	c.export("t --to lake -b "+c.node.Addr(), 0, "no new rows")
+	c.export("t --to lake --max-misfits 2 -b "+c.node.Addr(), 0, "no new rows")
 	c.produce(c.client, 0, "stray")
 	c.export("t --to lake -b "+first.Addr(), cli.ExitFailed, "has taken its place")
 	c.export("t --to plain -b "+first.Addr(), cli.ExitFailed, "has taken its place")

@@ -21,7 +21,7 @@ func (c Change) warnOfBackfill(client *cli.Session, server *cli.HTTPFlag, names 
 	}
 	client = client.Within(countTimeout)
 	defer client.Cancel(nil)
-	topics, _ := describeSettings(client, client, names, []string{settings.Index, remoteStorage}) // the change fails too
+	topics, _ := DescribeSettings(client, client, names, []string{settings.Index, remoteStorage}) // the change fails too
 	topics = slices.DeleteFunc(topics, func(topic kmsg.DescribeConfigsResponseResource) bool {
 		return !addsTerm(topic.Configs, settings.ParseList(*value))
 	})

@@ -21,19 +21,26 @@ func describeTable(client *cli.Session, server *cli.HTTPFlag, topic *topicDescri
 		if config.Name != settings.ExportTable || config.Value == nil || *config.Value == "" {
 			continue
 		}
-		table := &view.TopicTable{Table: *config.Value, Broker: -1, State: "unknown", LagMs: -1}
-		err := server.Find(client)
-		if err == nil {
-			ctx, cancel := context.WithTimeout(client.Ctx, rpc.DefaultTimeout+optionalTimeout)
-			err = server.Get(ctx, view.PathTopics+"/"+url.PathEscape(topic.Topic)+"/table", table)
-			cancel()
-		}
-		if err != nil {
-			table.Reason = cli.ErrorLine(client.Ctx, err)
-		}
+		table, _ := TableStatus(client, server, topic.Topic, *config.Value) // its reason has the error
 		return table
 	}
 	return nil
+}
+
+// TableStatus asks the HTTP API for the status of a topic's table, which has the given name. If that fails, it also
+// returns a status, with the state "unknown" and the error as its reason.
+func TableStatus(client *cli.Session, server *cli.HTTPFlag, topic, name string) (*view.TopicTable, error) {
+	table := &view.TopicTable{Table: name, Broker: -1, State: "unknown", LagMs: -1}
+	err := server.Find(client)
+	if err == nil {
+		ctx, cancel := context.WithTimeout(client.Ctx, rpc.DefaultTimeout+optionalTimeout)
+		defer cancel()
+		err = server.Get(ctx, view.PathTopics+"/"+url.PathEscape(topic)+"/table", table)
+	}
+	if err != nil {
+		table.Reason = cli.ErrorLine(client.Ctx, err)
+	}
+	return table, err
 }
 
 func writeTable(w io.Writer, t *view.TopicTable) {
@@ -55,6 +62,9 @@ func writeTable(w io.Writer, t *view.TopicTable) {
 	if t.Location != "" {
 		fmt.Fprintf(w, "  location: %s\n", cli.Printable(t.Location))
 	}
+	if t.CompleteThrough != "" {
+		fmt.Fprintf(w, "  complete through: %s\n", cli.Printable(t.CompleteThrough))
+	}
 	if t.Reason != "" {
 		fmt.Fprintf(w, "  reason: %s\n", cli.Printable(t.Reason))
 	}
@@ -62,7 +72,7 @@ func writeTable(w io.Writer, t *view.TopicTable) {
 		fmt.Fprintf(w, "  notice: %s\n", cli.Printable(t.Notice))
 	}
 	if t.Misfits > 0 {
-		fmt.Fprintf(w, "  records, values or changes that it lacks: %d\n", t.Misfits)
+		fmt.Fprintf(w, "  misfits: %d\n", t.Misfits)
 	}
 	for _, line := range t.Advice {
 		fmt.Fprintf(w, "    %s\n", cli.Printable(line))

@@ -19,7 +19,7 @@ func (c Change) warnOfDisabling(client *cli.Session, server *cli.HTTPFlag, names
 	}
 	client = client.Within(countTimeout)
 	defer client.Cancel(nil)
-	topics, _ := describeSettings(client, client, names, removal.Settings()) // Change.Warnings reports the failure
+	topics, _ := DescribeSettings(client, client, names, removal.Settings()) // Change.Warnings reports the failure
 	remoteOnly := map[string]int{}
 	for _, topic := range topics {
 		before, after := c.apply(topic.Configs)

@@ -72,7 +72,7 @@ func (c Change) warnOfNoEffect(client *cli.Session, names []string, warnings War
 	}
 	client = client.Within(countTimeout)
 	defer client.Cancel(nil)
-	topics, _ := describeSettings(client, client, names, nil)
+	topics, _ := DescribeSettings(client, client, names, nil)
 	var details kadm.TopicDetails
 	if c.Values["min.insync.replicas"] != nil {
 		details, _ = client.Admin.ListTopics(client.Ctx, names...)

@@ -50,7 +50,7 @@ func (c Change) Warnings(client *cli.Session, server *cli.HTTPFlag, names []stri
 	if c.Source == kmsg.ConfigSourceDynamicBrokerConfig {
 		broker = client.Broker(int(c.Broker))
 	}
-	topics, err := describeSettings(client, broker, names, append(removal.Settings(), settings.UndoMs))
+	topics, err := DescribeSettings(client, broker, names, append(removal.Settings(), settings.UndoMs))
 	if err == nil {
 		c.static, err = c.fallbackRetention(client)
 	}
@@ -104,9 +104,9 @@ func anyBrokerSetting(client *cli.Session, name string) (value string, known boo
 	return brokerSetting(&brokerStates{client: client, responding: brokers.NodeIDs()}, name)
 }
 
-// describeSettings describes the settings in keys, with their synonyms, for the named topics, or for all non-internal
+// DescribeSettings describes the settings in keys, with their synonyms, for the named topics, or for all non-internal
 // topics if names is empty.
-func describeSettings(client *cli.Session, broker kmsg.Requestor, names, keys []string) (
+func DescribeSettings(client *cli.Session, broker kmsg.Requestor, names, keys []string) (
 	[]kmsg.DescribeConfigsResponseResource, error,
 ) {
 	if len(names) == 0 {

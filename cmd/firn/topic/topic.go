@@ -11,9 +11,9 @@ import (
 	"github.com/firnlog/firn/internal/settings"
 )
 
-// Command is `firn topic`.
-func Command() *cobra.Command {
-	return cli.CommandGroup(&cobra.Command{Use: "topic", Short: "Manage topics"},
+// Command is `firn topic`. more are its subcommands from other packages.
+func Command(more ...*cobra.Command) *cobra.Command {
+	return cli.CommandGroup(&cobra.Command{Use: "topic", Short: "Manage topics"}, append([]*cobra.Command{
 		createCommand(),
 		listCommand(),
 		describeCommand(),
@@ -21,8 +21,7 @@ func Command() *cobra.Command {
 		deleteCommand(),
 		compactCommand(),
 		trimCommand(),
-		tablesCommand(),
-	)
+	}, more...)...)
 }
 
 // ParseConfigs parses KEY=VALUE settings, and converts values with units, such as 7d, to plain numbers. A value may

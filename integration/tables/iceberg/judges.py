@@ -130,7 +130,7 @@ def evolved():
     has_rows(output, ["n", "s", "l", "new_field"], [
         (1, {"x": 1.5, "y": None}, [{"a": "x", "b": None}], None), (2, {"x": None, "y": True}, [{"a": None, "b": 2}, None], "é")])
     for n in range(3, 10):
-        output = sh("firn produce shapes; firn export shapes --to shapes", lines=[{"n": n}])
+        output = sh("firn produce shapes; firn export shapes --to shapes --max-misfits 1", lines=[{"n": n}])
     assert len(StaticTable.from_metadata(os.path.abspath("shapes")).scan().plan_files()) == 2, "eight files are merged"
     has_rows(output, ["n", "s", "new_field"], [(1, {"x": 1.5, "y": None}, None), (2, {"x": None, "y": True}, "é"),
                                                *((n, None, None) for n in range(3, 10))])

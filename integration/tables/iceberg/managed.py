@@ -105,7 +105,7 @@ def typed(http):
         sh("firn produce sales --schema sales-value", lines=[row])
         wait("sales")
     sh(r"printf '\0\0\0\0\77\2\n' | firn produce sales")
-    assert wait("sales")["dead_letters"] == 1
+    assert wait("sales", "incomplete", "1 misfit")["dead_letters"] == 1
     for reader, table in read(http, "web.sales").items():
         assert table["n"].type == pa.int32(), reader
         equal(reader, table.select(["n", "city"]).sort_by("n").to_pylist(), [{"n": 1, "city": None}, {"n": 2, "city": "Oslo"}])

@@ -99,7 +99,7 @@ def connect_types():
     want = [row(1, "1e17")] + [row(id) for id in range(10) if id not in (1, 2)]
     check(sh(export, status=3), names, want)
     produce("orders", [event("u", True, 3)])
-    check(sh(export + " --deletes rewrite"), names, want)
+    check(sh(export + " --deletes rewrite --max-misfits 1"), names, want)
 
     sh("firn export orders --to plain --schema connect", status=3)
     found = duckdb.sql("select after.price, after.day, after.labels from 'plain/*.parquet' where kafka_offset = 0").fetchall()

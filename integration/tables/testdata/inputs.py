@@ -31,12 +31,12 @@ def check(directory, columns, want):
     assert got == want, (directory, got, want)
 
 
-def exported(topic, *files, flags=""):
+def exported(topic, *files, flags="", status=0):
     """Exports each file in a run of its own, and returns the misfits of the last."""
     firn(f"topic create {topic}")
     for name in files:
         firn(f"produce {topic} -i {name}")
-        result, notes = firn(f"export {topic} --to {topic} --schema infer -f json {flags}")
+        result, notes = firn(f"export {topic} --to {topic} --schema infer -f json {flags}", status=status if name == files[-1] else 0)
     misfits = json.loads(result)["misfits"]
     assert all(f'--types "{m["field"]}={m["fits"]}"' in notes for m in misfits), notes
     return misfits
@@ -47,7 +47,7 @@ def exports():
     check("lists", "unnest(items), other", [({"sku": "a", "qty": 2}, None)])
 
     prices = "price-first-run.jsonl", "price-second-run.jsonl"
-    assert exported("longs", *prices) == [{"field": "price", "type": "long", "values": 1, "fits": "double"}]
+    assert exported("longs", *prices, status=3) == [{"field": "price", "type": "long", "values": 1, "fits": "double"}]
     check("longs", "price, other", [(10, None), (None, '{"price":19.99}')])
     assert exported("doubles", *prices, flags="--types price=double") == []
     check("doubles", "price, other", [(10.0, None), (19.99, None)])

@@ -310,6 +310,7 @@ var imports = []importRow{
 		testsMay: ". firntest cmd/firn/consume",
 		never:    pebbleAndRaft + " " + buckets + " github.com/parquet-go",
 	},
+	{packages: "cmd/firn/table", may: "cmd/firn/cli cmd/firn/topic admin/view"},
 	{packages: "cmd/firn/topic", may: "cmd/firn/cli admin/view"},
 	{
 		packages: "cmd/firn/importer", may: "table/archive table/rowfile cmd/firn/cli cmd/firn/produce cmd/firn/topic",

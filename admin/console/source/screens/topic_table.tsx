@@ -1,12 +1,11 @@
 import { count, duration, unknown } from "../format";
 import { Facts, Note } from "../parts/screen";
-import { Badge, Prose, type Tone } from "../parts/text";
+import { Badge, Prose, Time, type Tone } from "../parts/text";
 import type * as view from "../view";
 
 const tones: Record<string, Tone> = {
   current: "good",
   incomplete: "warning",
-  waiting: "warning",
   paused: "warning",
   unknown: "warning",
   failing: "bad",
@@ -24,9 +23,8 @@ export function IcebergTable({ table }: { table: view.TopicTable }) {
             "Iceberg table": <code title={table.location}>{table.table}</code>,
             "Table state": <Badge tone={tone}>{table.state}</Badge>,
             "Table lag": table.lag_ms < 0 ? unknown : duration(table.lag_ms),
-            "Dead letters": table.dead_letters > 0 ? count(table.dead_letters) : undefined,
-            "Missed offsets": table.missed > 0 ? count(table.missed) : undefined,
-            "Missing values": table.misfits > 0 ? count(table.misfits) : undefined,
+            "Complete through": table.complete_through && <Time at={Date.parse(table.complete_through)} />,
+            Misfits: table.misfits > 0 ? count(table.misfits) : undefined,
           }}
         />
       </div>

@@ -17,8 +17,8 @@ import (
 // report converts the result of an export run to a tables.Report. It also writes warnings about missing or lost records
 // to the node's log.
 func (t *table) report(ctx context.Context, result export.Result, failure error) tables.Report {
-	report := tables.Report{Job: t.job.ID, Rows: result.Rows, DeadLetters: result.Dead, Missed: countOffsets(result.Gaps)}
-	report.Missed += result.Compacted
+	report := tables.Report{Job: t.job.ID, Rows: result.Rows, DeadLetters: result.Dead}
+	report.Missed = export.CountOffsets(result.Gaps) + result.Compacted
 	if report.Complete = !result.AsOf.IsZero(); report.Complete {
 		report.Age = time.Since(result.AsOf)
 	}
@@ -26,21 +26,20 @@ func (t *table) report(ctx context.Context, result export.Result, failure error)
 		report.Err = "the table belongs to another topic: choose another name"
 		return report
 	}
-	if failure := errors.Join(t.erasing.failure, failure); failure != nil {
-		report.Err = inSettings(failure.Error())
+	// The export's failure comes first, because it is often why the erasure fails too.
+	var reasons []string
+	for _, err := range []error{failure, t.erasing.failure} {
+		if err != nil {
+			reasons = append(reasons, inSettings(err.Error()))
+		}
 	}
+	report.Err = strings.Join(reasons, "; ")
 	if len(result.Waiting) > 0 {
 		report.Waiting = fmt.Sprintf("%s were deleted before they were exported: `firn undo records %s` brings them back, "+
 			"and `firn undo drop %[2]s` continues without them", result.Waiting[0], t.job.Table.Topic)
 	}
 	if t.destination != nil && t.destination.Loaded() != nil && !errors.Is(failure, errForeign) {
-		report.Location, report.Start = t.destination.Loaded().Location, export.StartOf(t.destination.Loaded())
-		report.Excluded = export.ExclusionsOf(t.destination.Loaded())
-		report.Next = export.NextOf(t.destination.Loaded(), t.job.Table.TopicID)
-		report.Misfits = &tables.Misfits{Count: export.CountMisfits(export.ReportedMisfits(t.destination.Loaded()))}
-		for _, line := range export.Advise(t.destination.Loaded()) {
-			report.Misfits.Advice = append(report.Misfits.Advice, inSettings(line))
-		}
+		t.describe(&report)
 	}
 	for _, gap := range result.Gaps {
 		t.note(ctx, true, "%s were deleted before they were exported", gap)
@@ -56,6 +55,24 @@ func (t *table) report(ctx context.Context, result export.Result, failure error)
 			"since their export; a new table gets all records", r)
 	}
 	return report
+}
+
+// describe adds the state of the loaded table to a report.
+func (t *table) describe(report *tables.Report) {
+	loaded, completeness := t.destination.Loaded(), t.destination.Completeness()
+	report.Location, report.Start, report.Excluded = loaded.Location, export.StartOf(loaded), export.ExclusionsOf(loaded)
+	report.Next = export.NextOf(loaded, t.job.Table.TopicID)
+	if export.HasTopic(loaded, t.job.Table.TopicID) { // the time says nothing about a recreated topic
+		report.CompleteThrough = export.FormatTime(completeness.Through)
+	}
+	report.Misfits = &tables.Misfits{Count: export.CountMisfits(completeness.Misfits)}
+	for _, line := range export.Advise(loaded) {
+		report.Misfits.Advice = append(report.Misfits.Advice, inSettings(line))
+	}
+	if reason, flag := completeness.Reason(); reason != "" {
+		report.Incomplete = fmt.Sprintf("%s; `firn topic alter %s -c %s` accepts that", reason, t.job.Table.Topic,
+			inSettings(flag))
+	}
 }
 
 // inSettings replaces the `firn export` flags in a message with the equivalent topic or broker settings.

@@ -99,7 +99,7 @@ func (r *run) Resume(ctx context.Context, plan *export.Plan) error {
 	}
 	r.detour(r.use(ctx, pin))
 	if plan.Number == 1 {
-		return r.admitBackfill(countOffsets(plan.Ranges()))
+		return r.admitBackfill(export.CountOffsets(plan.Ranges()))
 	}
 	return nil
 }
@@ -164,11 +164,4 @@ func (r *run) Release() {
 		_, _ = tables.PinCall.Call(r.ctx, r.node, tables.PinRequest{Job: r.job.ID})
 		r.pin = nil
 	}
-}
-
-func countOffsets(ranges []export.Range) (offsets int64) {
-	for _, r := range ranges {
-		offsets += r.To - r.From
-	}
-	return offsets
 }

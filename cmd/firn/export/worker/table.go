@@ -33,6 +33,7 @@ type table struct {
 	to          string
 	handle      *catalog.Handle // nil while the table is not open
 	destination *export.Table
+	watermarks  export.Watermarks
 	erasing     erasing
 }
 
@@ -59,7 +60,6 @@ func (t *table) open(ctx context.Context) (err error) {
 	}
 	t.destination = &export.Table{
 		Catalog: permitted{t.handle, t}, SelfMaintained: t.handle.SelfMaintained, ASCIINames: t.handle.ASCIINames,
-		CountsGaps: true,
 	}
 	return nil
 }
@@ -121,6 +121,7 @@ func (t *table) run(ctx context.Context) (result export.Result, err error) {
 		return result, err
 	}
 	brokers := &source.Brokers{Client: client, Topic: spec.Topic, TopicID: spec.TopicID}
+	t.watermarks.List = brokers.HighWatermarks
 	r := &run{table: t, ctx: ctx, running: &running}
 	defer r.closeBucket()
 	r.source.Brokers, r.source.Detour, r.source.BadObject = brokers, r.detour, r.reportObject
@@ -129,7 +130,7 @@ func (t *table) run(ctx context.Context) (result export.Result, err error) {
 		Runner: t.Runner, IsDead: t.IsDead, FS: scratchFS{t.FS, config.Scratch, config.LeaveBytes}, Scratch: config.Scratch,
 		Note: func(format string, args ...any) { t.note(ctx, false, format, args...) }, Overlap: overlap,
 		Warn: func(format string, args ...any) { t.note(ctx, true, format, args...) }, Kept: t.kept,
-		Erased: t.erased, TombstonesKeptSince: t.tombstonesKeptSince,
+		Erased: t.erased, TombstonesKeptSince: t.tombstonesKeptSince, Watermarks: &t.watermarks,
 	}
 	request := export.Request{
 		To: t.to, Topic: spec.Topic, TopicID: spec.TopicID, Partitions: len(found[spec.Topic].Partitions), Jobs: config.Jobs,

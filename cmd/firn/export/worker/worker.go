@@ -2,6 +2,7 @@ package worker
 
 import (
 	"context"
+	"errors"
 	"net"
 	"sync"
 	"time"
@@ -87,7 +88,7 @@ func (w *worker) keep(ctx context.Context, job tables.Job) (struct{}, error) {
 		}
 		pause := job.Table.Interval - time.Since(started)
 		// Use the retry backoff only if the export itself failed, not just table maintenance.
-		if result.AsOf.IsZero() && failure != nil {
+		if failure != nil && !errors.Is(failure, export.ErrMaintenance) {
 			t.close() // so that the retry rereads the catalog's config file, which may have been fixed
 			pause = backoff.Next()
 		} else {
