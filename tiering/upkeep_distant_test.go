@@ -181,7 +181,7 @@ func (u *upkept) eraser() (*erase.Eraser, erase.Request) {
 func (u *upkept) dryRun() time.Duration {
 	eraser, request := u.eraser()
 	begun := time.Now()
-	if got := get[erase.Estimate](u.t)(eraser.DryRun(u.t.Context(), request)); got.Records != int64(u.segments()) {
+	if got := get[*erase.Examined](u.t)(eraser.DryRun(u.t.Context(), request)).Found; got.Records != int64(u.segments()) {
 		u.t.Errorf("%+v", got)
 	}
 	return time.Since(begun)

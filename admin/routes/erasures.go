@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/firnlog/firn/admin/call"
@@ -56,7 +57,8 @@ func (a *Erasures) Routes() []call.Route {
 			Handler: withFile(orders, call.UntimedJSON(a.orderOne)), StreamsBody: true,
 			Description: "Starts an [Erasure]. The body is a file with one key, value or `partition:offset` on each line. " +
 				"`format`: `offsets`, or as in `--key-encoding`. With `field` or `header`, which may be repeated, the lines " +
-				"are their values, and `undecodable` is `erase` or `keep`. It also needs Delete on the topic. " +
+				"are their values, and `undecodable` is `erase` or `keep`. `unrelated_field`, `erase_shared=true` and " +
+				"`allow_no_match=true` are as the flags of `firn erase`. It also needs Delete on the topic. " +
 				"With `resume=true`, " +
 				"the body is a line with an earlier order's salt and then its file, which replaces a lost key list. " +
 				"With `all_rows=true`, the topic's table loses every row at the offsets, also those of other records. " +
@@ -122,6 +124,11 @@ func (a *Erasures) order(r *http.Request, c *call.Caller) (order view.ErasureOrd
 			return order, u.explain(u.requests[i].Topic, err)
 		}
 	}
+	if !u.resume {
+		if err := erase.CheckMatches(examined...); err != nil {
+			return order, call.Reject(http.StatusConflict, "%w", err)
+		}
+	}
 	for i, request := range u.requests {
 		var status erase.Status
 		if u.resume {
@@ -157,16 +164,22 @@ func (a *Erasures) dryRun(r *http.Request, c *call.Caller) (all view.ErasureEsti
 	if err != nil {
 		return all, err
 	}
-	matched := make([]bool, u.requests[0].List.Len())
-	for _, request := range u.requests {
-		found, err := a.Eraser.DryRun(r.Context(), request)
-		if err != nil {
+	examined := make([]*erase.Examined, len(u.requests))
+	for i, request := range u.requests {
+		if examined[i], err = a.Eraser.DryRun(r.Context(), request); err != nil {
 			return all, u.explain(request.Topic, err)
 		}
+	}
+	isRefused := slices.ContainsFunc(examined, func(x *erase.Examined) bool { return x.Found.Refusal != "" })
+	if err := erase.CheckMatches(examined...); err != nil && !isRefused {
+		examined[0].Found.Refuse(err)
+	}
+	matched := make([]bool, u.requests[0].List.Len())
+	for _, x := range examined {
 		for i := range matched {
-			matched[i] = matched[i] || found.Matched[i]
+			matched[i] = matched[i] || x.Found.Matched[i]
 		}
-		all.Estimates = append(all.Estimates, showEstimate(request, found, c.SeesTopic))
+		all.Estimates = append(all.Estimates, showEstimate(x.Request, x.Found, c.SeesTopic))
 	}
 	for _, found := range matched {
 		if !found {
@@ -188,7 +201,8 @@ func showEstimate(request erase.Request, found erase.Estimate, sees func(topic s
 	shown := view.ErasureEstimate{
 		Topic: request.Topic, ByOffset: request.List.ByOffset(), Terms: request.List.Terms(), Entries: found.Entries,
 		Unmatched: found.Unmatched, Records: found.Records, Objects: found.Objects, Bytes: found.Bytes,
-		Undecodable: found.Undecodable, Notes: found.Notes, Obstacles: append([]string{}, found.Obstacles...),
+		Undecodable: found.Doubtful, Notes: found.Notes, Obstacles: append([]string{}, found.Obstacles...),
+		Refusal: found.Refusal,
 	}
 	for _, copies := range erase.HideTopics(found.Copies, sees) {
 		shown.Notes = append(shown.Notes, "The erasure does not reach "+copies+".")

@@ -30,10 +30,12 @@ const maxTopics = 32
 
 // parameters are what the URL of a request says.
 type parameters struct {
-	topics, terms   []string
-	format          keylist.Format
-	undecodable     string
-	resume, allRows bool
+	topics, terms []string
+	format        keylist.Format
+	undecodable   string
+	unrelated     [][]string
+
+	resume, allRows, eraseShared, allowNoMatch bool
 }
 
 // parse reads the parameters of a request. It rejects unknown ones: ignoring one such as dry_run would start a real
@@ -55,26 +57,37 @@ func parse(r *http.Request, mayResume bool) (p parameters, _ error) {
 	for _, field := range take("field") {
 		p.terms = append(p.terms, term.FieldPrefix+field)
 	}
+	var unrelated []string
 	if len(p.terms) > 0 {
-		p.undecodable = strings.Join(take("undecodable"), ",")
+		p.undecodable, unrelated = strings.Join(take("undecodable"), ","), take("unrelated_field")
+		p.eraseShared = flag("erase_shared", true)
 	}
 	for _, header := range take("header") {
 		p.terms = append(p.terms, term.HeaderPrefix+header)
 	}
-	switch {
-	case err != nil || len(query) > 0:
+	p.allowNoMatch = flag("allow_no_match", len(p.terms) > 0)
+	if err != nil || len(query) > 0 {
 		return p, errors.New("this route takes no parameter but format, field and header, all_rows=true with offsets, " +
-			"and undecodable with a field")
-	case !slices.Contains([]string{"", erase.EraseUndecodable, erase.KeepUndecodable}, p.undecodable):
-		return p, errors.New("undecodable must be erase or keep")
-	case len(p.topics) == 0 || len(p.topics) > maxTopics:
-		return p, errors.New("name 1 to 32 topics, each with the parameter topic")
-	case len(slices.Compact(slices.Sorted(slices.Values(p.topics)))) < len(p.topics):
-		return p, errors.New("a topic is named twice")
-	case len(p.topics) > 1 && p.format == keylist.Offsets:
-		return p, errors.New("offsets belong to one topic: erase from each topic with its own file")
+			"allow_no_match=true with a field or header, and undecodable, unrelated_field and erase_shared=true with a field")
 	}
-	return p, nil
+	if p.unrelated, err = keylist.ParseUnrelated(unrelated, p.terms); err != nil {
+		return p, err
+	}
+	return p, p.check()
+}
+
+func (p parameters) check() error {
+	switch {
+	case !slices.Contains([]string{"", erase.EraseUndecodable, erase.KeepUndecodable}, p.undecodable):
+		return errors.New("undecodable must be erase or keep")
+	case len(p.topics) == 0 || len(p.topics) > maxTopics:
+		return errors.New("name 1 to 32 topics, each with the parameter topic")
+	case len(slices.Compact(slices.Sorted(slices.Values(p.topics)))) < len(p.topics):
+		return errors.New("a topic is named twice")
+	case len(p.topics) > 1 && p.format == keylist.Offsets:
+		return errors.New("offsets belong to one topic: erase from each topic with its own file")
+	}
+	return nil
 }
 
 // upload is an authorized request, with one erase.Request for each topic.
@@ -104,6 +117,7 @@ func (a *Erasures) read(r *http.Request, c *call.Caller, mayResume bool) (*uploa
 		}
 		topics, u.requests = append(topics, topic), append(u.requests, erase.Request{
 			Topic: topic.Name, Principal: c.Who.Principal, AllRows: p.allRows, Undecodable: p.undecodable,
+			Unrelated: p.unrelated, EraseShared: p.eraseShared, AllowNoMatch: p.allowNoMatch,
 		})
 	}
 	hash := func(alias keylist.Alias) error {
@@ -173,6 +187,7 @@ func (a *Erasures) tableOf(ctx context.Context, topic *image.Topic, list *keylis
 		return table, nil
 	}
 	status, _ := tables.Describe(ctx, a.Brokers, img, topic)
+	table.Next = status.Next
 	if status.Misfits.Count == 0 { // which counts gaps, before which there are rows too
 		table.Start = status.Start
 	}

@@ -81,12 +81,14 @@ type ErasureEstimate struct {
 	Bytes     int64    `json:"bytes"`     // total size of the objects to rewrite
 	Notes     []string `json:"notes"`     // warnings about the input and the effects on consumers
 	Obstacles []string `json:"obstacles"` // what would keep the erasure from starting or finishing
-	// Number of records whose fields cannot be decoded. With undecodable=erase, records includes them.
+	// Why an order would be refused; it is also the first obstacle. Without it, obstacles only make the erasure wait.
+	Refusal string `json:"refusal,omitempty"`
+	// Number of doubtful records, such as those that cannot be decoded. With undecodable=erase, records includes them.
 	Undecodable        int64               `json:"undecodable,omitempty"`
 	UndecodableRecords []UndecodableRecord `json:"undecodable_records,omitempty"` // the first 1,000 of them
 }
 
-// UndecodableRecord is a record whose fields an erasure cannot read.
+// UndecodableRecord is a record that an erasure by field cannot read, or cannot match with certainty.
 type UndecodableRecord struct {
 	Partition int32  `json:"partition"`
 	Offset    int64  `json:"offset"`

@@ -96,7 +96,7 @@ func (e *erasing) tryOrder(request erase.Request) error {
 func (e *erasing) order() { e.Must(e.tryOrder(e.request(keylist.Text, testbed.ErasedKey))) }
 
 func (e *erasing) dryRun(format keylist.Format, file string) erase.Estimate {
-	return testbed.Try(e.Inspect(4).Eraser().DryRun(e.Ctx(), e.request(format, file))).OrFail(e.T)
+	return testbed.Try(e.Inspect(4).Eraser().DryRun(e.Ctx(), e.request(format, file))).OrFail(e.T).Found
 }
 
 func (e *erasing) progress() erase.Status {

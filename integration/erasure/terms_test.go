@@ -87,7 +87,7 @@ func dialects() map[string]dialect {
 			[]string{"schema=registry"}, func(i, id int, note string) *kgo.Record {
 				return framed(1, avroLong(i%2), avroText(note), avroLong(id))
 			}},
-		"protobuf": {"field=id", []sr.Schema{protobuf("int64 id = 2;"), protobuf("int64 customer_id = 2;")},
+		"protobuf": {"field=id&field=customer_id&undecodable=keep", []sr.Schema{protobuf("int64 id = 2;"), protobuf("int64 customer_id = 2;")},
 			[]string{"schema=registry", "schema=raw"}, func(i, id int, note string) *kgo.Record {
 				r := framed(1+i%2, []byte{0, 0x0a, byte(len(note))}, []byte(note))
 				if id > 1 { // the others have the default 0, which the file lists
@@ -115,6 +115,11 @@ func onOneNode(t *testing.T, table string, body func(e *erasing)) {
 	testbed.InCluster(t, 1, 1, settings, func(c *testbed.Cluster) {
 		c.Bucket = objectstore.NewVersionedMemory()
 		c.ServeRegistry(1)
+		equip := c.Member(1).Equip
+		c.Member(1).Equip = func(d *firn.Dependencies) {
+			equip(d)
+			d.Thresholds.IndexBlockBytes = 100
+		}
 		c.Begin(1)
 		configs := map[string]string{"remote.storage.enable": "true", "retention.ms": "-1"}
 		for option := range strings.FieldsSeq(table) {
@@ -238,8 +243,8 @@ func eraseDialect(e *erasing, d dialect) {
 	}
 	status := e.awaitAll()
 	testbed.ExpectWords(e.T, status, `"records":24,`, `"table_rows":30,`)
-	if strings.Contains(status, "cannot be decoded") {
-		e.Errorf("the receipt has a limit that does not apply: %s", status)
+	if strings.Contains(status, "be decoded") != strings.Contains(d.query, "undecodable=keep") {
+		e.Errorf("the receipt must mention doubts exactly if the order has kept some: %s", status)
 	}
 	e.AwaitRows("web.t", 120)
 	e.ExpectResponse(1, "POST "+view.PathUndoRecords+"/t", 200)

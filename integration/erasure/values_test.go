@@ -209,9 +209,9 @@ func TestErasureByFieldNamesTheOlderRowsOfADecimalThatTheTableStoresAsText(t *te
 
 func TestErasureByFieldNamesTheOtherFieldsThatItMatches(t *testing.T) {
 	onOneNode(t, "", func(e *erasing) {
-		e.register(protobuf("int64 referrer = 2;"), protobuf("int64 customer = 2;"))
-		e.send("t", framed(1, []byte{0, 0x10, person}))
-		e.post(1, view.PathErasureDryRun+"/t?field=customer", "42", 200, `"records":1,`, "also matches the field referrer")
+		e.register(dialects()["avro"].schemas[:2]...)
+		e.send("t", framed(1, avroText(""), avroLong(person)))
+		e.post(1, view.PathErasureDryRun+"/t?field=customer_id", "42", 200, `"records":1,`, "also matches the field id")
 	})
 }
 

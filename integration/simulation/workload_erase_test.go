@@ -135,7 +135,7 @@ func orderErasure(a *actor, through product.Inspector) bool {
 	ctx, cancel := request()
 	defer cancel()
 	_, err = through.Eraser().Start(ctx, erase.Request{
-		Topic: topic.Name, List: list, Digest: proof.Digest, Undecodable: erase.KeepUndecodable,
+		Topic: topic.Name, List: list, Digest: proof.Digest, Undecodable: erase.KeepUndecodable, AllowNoMatch: true,
 	})
 	a.tracef("ordered the erasure of %q %v from %s: %v", file, list.Terms(), topic.Name, err)
 	return err == nil

@@ -89,6 +89,18 @@ func SkipWord(text []byte, at int, word string) int {
 // object, or Invalid. The names passed to visit include their quotes.
 func Members(text []byte, visit func(name, value []byte)) int { return skipObject(text, 0, 1, visit) }
 
+// Member returns the last member with a name in valid JSON, or nil if there is none or text is not an object.
+func Member(text []byte, wanted string) (found []byte) {
+	if ByteAt(text, 0) == '{' {
+		Members(text, func(name, value []byte) {
+			if string(Unquote(name)) == wanted {
+				found = value
+			}
+		})
+	}
+	return found
+}
+
 func skipObject(text []byte, at, depth int, visit func(name, value []byte)) int {
 	if at = SkipSpace(text, at+1); ByteAt(text, at) == '}' {
 		return at + 1

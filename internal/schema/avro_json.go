@@ -127,7 +127,7 @@ func (t *avroTypes) resolve(node *avro.SchemaNode, namespace string) *avro.Schem
 // It builds no tree of the value, so limit also bounds memory and time.
 // With a plan, it returns the JSON of Frame.Typed.
 func (t *avroTypes) toJSON(frame Frame, plan *avroPlan) (Decoded, error) {
-	c := avroConversion{avroTypes: t, rest: frame.Payload, limit: frame.jsonLimit(), written: frame.Written}
+	c := avroConversion{avroTypes: t, rest: frame.Payload, limit: frame.jsonLimit(), former: frame.former}
 	if t.root.Type == "bytes" { // serializers write top-level bytes without a length
 		c.rest = appendSized(nil, c.rest)
 	}
@@ -150,7 +150,7 @@ type avroConversion struct {
 	*avroTypes
 	rest, json    []byte
 	limit, sorted int64
-	written       bool // as in Frame
+	former        bool // as in Frame
 	replaced      bool
 	err           error
 }
@@ -199,8 +199,8 @@ func (c *avroConversion) write(primitive string, value any) {
 }
 
 func (c *avroConversion) leaf(node *avro.SchemaNode, value any) {
-	if c.written {
-		if both := appendWrittenTime(c.json, node.LogicalType, value); both != nil {
+	if c.former {
+		if both := appendFormerTime(c.json, node.LogicalType, value); both != nil {
 			c.json = both
 			return
 		}
@@ -252,7 +252,7 @@ func (c *avroConversion) value(node *avro.SchemaNode, namespace string, depth in
 
 func (c *avroConversion) branch(node *avro.SchemaNode, namespace string, depth int) {
 	tag, tagged := c.tags[node]
-	if tagged = tagged && !c.written; tagged {
+	if tagged = tagged && !c.former; tagged {
 		c.json = append(c.json, '{')
 		c.write("string", tag)
 		c.json = append(c.json, ':')
@@ -335,7 +335,7 @@ func (c *avroConversion) bytes(node *avro.SchemaNode, data []byte) {
 		c.write("string", formatUUID(data))
 	case logical == "duration" && len(data) == durationBytes:
 		c.interval(data)
-	case c.written:
+	case c.former:
 		c.json = append(base64.StdEncoding.AppendEncode(append(c.json, '"'), data), '"')
 	default:
 		c.write("bytes", data)

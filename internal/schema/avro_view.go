@@ -245,18 +245,12 @@ func (p *avroPlan) asWritten(path []string) bool {
 		return !slices.ContainsFunc(p.parts, func(part func() *avroPlan) bool { return !part().asWritten(path) })
 	case kind == "map":
 		return len(path) > 0 && p.parts[0]().asWritten(path[1:])
-	case p.written.isRecord():
-		return len(path) > 0 && p.logical.Kind == "" && p.fieldAsWritten(path)
 	case p.logical != logicalType(p.written), !slices.Equal(p.symbols, p.written.Symbols):
 		return false
-	case p.logical.Kind == "":
-		return p.as != "bytes" && p.as != "fixed" && (p.as == kind || p.as == "long")
+	case p.written.isRecord() && p.logical.Kind == "":
+		return len(path) > 0 && p.fieldAsWritten(path)
 	}
-	standard := *p.written.SchemaNode
-	standard.Props = nil // Frame.Written does not know Connect's types
-	own := logical.OfAvro(&standard)
-	own.Precision = p.logical.Precision
-	return own == p.logical && own.Kind != logical.TimeOfDay
+	return p.as == p.written.Type || p.as == "long"
 }
 
 func (p *avroPlan) fieldAsWritten(path []string) bool {

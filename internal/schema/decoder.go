@@ -49,6 +49,10 @@ func (r *Registry) lookUp(ctx context.Context, key schemaKey) (knownSchema, erro
 	switch {
 	case err != nil:
 		return knownSchema{}, err
+	case key.typed && key.written:
+		known := typedSchema(writer.parsed, writer.parsed, nil)
+		known.size = writer.size
+		return known, nil
 	case key.typed:
 		return r.lookUpView(ctx, key, writer)
 	}

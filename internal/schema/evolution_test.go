@@ -304,11 +304,13 @@ func checkView(t *testing.T, writer, newest *format.Schema, frame Frame, want an
 	if diff := cmp.Diff(want, any(got)); diff != "" {
 		t.Fatalf("writer %s\nnewest %s\n%s", writer.Text(), newest.Text(), diff)
 	}
-	frame.Written = true
-	decoded, _ = binaryDecoder(writer, false)(frame)
+	decoded, _ = typedSchema(writer, writer, nil).decode(frame)
 	written := treeOf(t, decoded.JSON).(map[string]any)
+	frame.former = true // which leaves out what a Protobuf message lacks
+	decoded, _ = binaryDecoder(writer, false)(frame)
+	present := treeOf(t, decoded.JSON).(map[string]any)
 	for _, name := range slices.Concat(slices.Collect(maps.Keys(got)), slices.Collect(maps.Keys(written))) {
-		if _, found := written[name]; !view.asWritten([]string{name}) || !found && writer.Protobuf() != nil {
+		if _, found := present[name]; !view.asWritten([]string{name}) || !found && writer.Protobuf() != nil {
 			continue
 		}
 		unquoted := func(value any) string { return strings.ReplaceAll(jsonOf(value), `"`, "") }

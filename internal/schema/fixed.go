@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 
+	"golang.org/x/sync/semaphore"
+
 	"github.com/firnlog/firn/internal/schema/format"
 	"github.com/firnlog/firn/internal/schema/subjectname"
 )
@@ -32,8 +34,8 @@ var (
 // versions of its subjects. A copy from its JSON gives the same results without the registry. It is safe for concurrent
 // use.
 type Fixed struct {
-	ctx     context.Context
-	turn    chan struct{} // a lock for the fields below; held during requests
+	ctx     context.Context // has the Budget that all its decoders share
+	turn    chan struct{}   // a lock for the fields below; held during requests
 	saved   savedSchemas
 	writers map[ID]*Writer
 	parsed  map[string]*format.Schema // by the key in savedSchemas.Texts; nil for an invalid schema
@@ -58,7 +60,8 @@ type savedID struct {
 // NewFixed returns a Fixed that reads the schemas of a topic from source until ctx ends.
 func NewFixed(ctx context.Context, source Source, topic string) *Fixed {
 	return &Fixed{
-		ctx: ctx, turn: make(chan struct{}, 1), writers: map[ID]*Writer{}, parsed: map[string]*format.Schema{},
+		ctx:  WithBudget(ctx, sharedBudget{semaphore.NewWeighted(maxValueMemory)}),
+		turn: make(chan struct{}, 1), writers: map[ID]*Writer{}, parsed: map[string]*format.Schema{},
 		saved: savedSchemas{
 			Topic: topic, IDs: map[string]savedID{}, Numbers: map[string][]int{}, Texts: map[string]Stored{}, live: source,
 		},
@@ -82,43 +85,6 @@ func (f *Fixed) lock() (unlock func()) {
 	return func() { <-f.turn }
 }
 
-// Writer is the schema with which a value was written.
-type Writer struct {
-	fixed    *Fixed
-	stored   Stored
-	parsed   *format.Schema
-	subjects []string
-	decode   decoder
-	unusable error
-}
-
-// Writer returns the schema with an id. Its errors are ErrUnavailable, ErrCannotFix and those of the context, which say
-// nothing about a value. If the schema is unknown or invalid, Writer.Decode reports that.
-func (f *Fixed) Writer(id ID) (*Writer, error) {
-	defer f.lock()()
-	if w := f.writers[id]; w != nil {
-		return w, nil
-	}
-	w := &Writer{fixed: f, decode: decodeJSON}
-	saved, err := f.saved.lookUp(f.ctx, id)
-	if err == nil {
-		w.stored, w.subjects = *saved.Schema, saved.Subjects
-		w.parsed, err = f.parse(w.stored)
-	}
-	switch {
-	case f.isFatal(err):
-		return nil, fmt.Errorf("read schema %s from the registry: %w", id, cmp.Or(f.ctx.Err(), err))
-	case err != nil:
-		w.unusable = fmt.Errorf("schema %s: %w", id, err)
-	case w.parsed != nil:
-		w.decode = binaryDecoder(w.parsed, false)
-	}
-	if !errors.Is(err, ErrNotFixed) { // the number of such ids is not limited
-		f.writers[id] = w
-	}
-	return w, nil
-}
-
 func (f *Fixed) isFatal(err error) bool {
 	return errors.Is(err, ErrUnavailable) || errors.Is(err, ErrCannotFix) || f.ctx.Err() != nil
 }
@@ -129,50 +95,6 @@ func (f *Fixed) parse(stored Stored) (*format.Schema, error) {
 		return nil, nil
 	}
 	return Load(f.ctx, &f.saved, stored)
-}
-
-// Decode converts a value to JSON. Its errors never quote the value.
-func (w *Writer) Decode(frame Frame) (Decoded, error) {
-	switch {
-	case w.unusable != nil:
-		return Decoded{}, w.unusable
-	case len(frame.Payload) >= MaxBytes:
-		return Decoded{}, fmt.Errorf("it has %d MiB or more, too large to decode", MaxBytes>>20)
-	}
-	decoded, err := w.decode(frame)
-	if err != nil {
-		return Decoded{}, fmt.Errorf("it does not match schema %s", frame.ID)
-	}
-	return decoded, nil
-}
-
-// versions returns the valid Avro and Protobuf versions of a subject, oldest first, and the position of w among them.
-// It needs the lock.
-func (w *Writer) versions(subject string) (versions []*format.Schema, own int, _ error) {
-	f := w.fixed
-	for _, number := range f.saved.Numbers[subject] {
-		key := versionKey(subject, number)
-		stored := f.saved.Texts[key]
-		parsed, known := f.parsed[key]
-		if !known {
-			var err error
-			if parsed, err = f.parse(stored); f.isFatal(err) {
-				return nil, 0, cmp.Or(f.ctx.Err(), err)
-			}
-			f.parsed[key] = parsed
-		}
-		if parsed == nil {
-			continue
-		}
-		versions = append(versions, parsed)
-		if stored.Text == w.stored.Text && slices.Equal(stored.References, w.stored.References) {
-			own = len(versions)
-		}
-	}
-	if own == 0 { // its version was deleted, so it is presumably old
-		return append([]*format.Schema{w.parsed}, versions...), 0, nil
-	}
-	return versions, own - 1, nil
 }
 
 func versionKey(subject string, version int) string { return fmt.Sprint(subject, ":", version) }

@@ -70,13 +70,13 @@ type Frame struct {
 	// Origin decides the subject for Typed. If MayRead is set and rejects that subject, its newest schema is not used.
 	Origin  Origin
 	MayRead func(subject string) bool
-	// Written makes Registry.Decode return the JSON that internal/query/term reads: unions have no tags, bytes are base64,
-	// Protobuf fields that are not in the message are left out, and an Avro date or timestamp is a list of its number and
-	// its time.
+	// Written, with Typed, leaves the newest schema out of it, so that the result never changes. Indexes and erasures
+	// read that.
 	Written bool
 	// Probe, with Typed, makes Registry.Decode answer it instead of decoding.
 	Probe *Probe
 
+	former   bool // see Writer.DecodeFormer
 	inHeader bool
 	indexes  []byte // the Protobuf message indexes that follow the id in a record header
 	memory   int64  // bytes reserved for decoding the frame; 0 without a Budget

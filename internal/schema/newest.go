@@ -143,11 +143,11 @@ func (r *Registry) loadNewest(ctx context.Context, key schemaKey, writer loadedS
 	return loaded, err
 }
 
-// AsWritten reports whether Frame.Typed gives the field at a path the values that Frame.Written gives it, for all
-// records with a writer's schema. If not, a default, a rename or a type is involved, or the newest schema is
+// AsWritten reports whether Frame.Typed gives the field at a path the same values with and without Frame.Written,
+// for all records with a writer's schema. If not, a default, a rename or a type is involved, or the newest schema is
 // unreadable. A path has the names of fields and the keys of maps, and passes through lists.
 //
-// One difference remains: a Protobuf field that Frame.Written leaves out may be 0, false, "" or an enum's first value.
+// One difference remains: a Protobuf field that the message lacks may be 0, false, "" or an enum's first value.
 func (r *Registry) AsWritten(ctx context.Context, id ID, origin Origin, path []string) (bool, error) {
 	known, err := r.schema(ctx, schemaKey{ID: id, Origin: origin, typed: true})
 	if err != nil {

@@ -72,7 +72,7 @@ func protobufDecoder(file *protoschema.Schema, view *protobufView) decoder {
 			return Decoded{Kind: Protobuf, JSON: typed.json, Message: string(named.FullName()), Marked: true}, typed.err
 		}
 		write := write
-		write.EmitDefaultValues = !frame.Written
+		write.EmitDefaultValues = !frame.former
 		loose, err := write.Marshal(message.Interface())
 		if err != nil {
 			return Decoded{}, err

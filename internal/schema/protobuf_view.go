@@ -121,8 +121,7 @@ func isWellKnown(message protoreflect.MessageDescriptor) bool {
 // asWritten implements Registry.AsWritten for a message.
 func (v *protobufView) asWritten(written, newest protoreflect.MessageDescriptor, path []string) bool {
 	if isWellKnown(written) {
-		name := written.Name()
-		return written.FullName().Parent() == "google.protobuf" && name != "Duration" && name != "BytesValue"
+		return written.FullName() != "google.protobuf.Duration" // it equals many texts
 	}
 	if len(path) == 0 {
 		return false
@@ -157,5 +156,5 @@ func (v *protobufView) fieldAsWritten(written, newest protoreflect.FieldDescript
 			}
 		}
 	}
-	return written.Kind() != protoreflect.BytesKind
+	return true
 }

@@ -77,9 +77,9 @@ type Registry struct {
 // schemaKey identifies a way to decode the values of a writer's schema.
 type schemaKey struct {
 	ID
-	Origin      // only if typed
-	typed  bool // as in Frame
-	hidden bool // the reader may not see the newest schema
+	Origin              // only if typed
+	typed, written bool // as in Frame
+	hidden         bool // the reader may not see the newest schema
 }
 
 // knownSchema is a cached schema. Once expired, it is used only while the registry is unavailable or lookups are
@@ -138,7 +138,7 @@ func (r *Registry) Decode(ctx context.Context, frame Frame) (Decoded, error) {
 	if len(frame.Payload) >= MaxBytes {
 		return Decoded{}, fmt.Errorf("it has %d MiB or more, too large to decode", MaxBytes>>20)
 	}
-	id, key := frame.ID, schemaKey{ID: frame.ID, Origin: frame.Origin, typed: frame.Typed}
+	id, key := frame.ID, schemaKey{ID: frame.ID, Origin: frame.Origin, typed: frame.Typed, written: frame.Written}
 	found, err := r.schema(ctx, key)
 	if found.subject != "" && frame.MayRead != nil && !frame.MayRead(found.subject) {
 		key.hidden = true

@@ -1,7 +1,6 @@
 package schema
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
@@ -24,12 +23,14 @@ type Spelling struct {
 	Packed bool `json:"-"`
 	// Foreign is true if the path leads through a record type that has never had the name asked for. That is another
 	// type whose field is named like a former one, or the same type after a rename without an alias. In Protobuf, it is
-	// also true if the field's number has had that name only with another type, or before or after a removal.
+	// true of every other name, because a rename cannot be told from a number that was reused.
 	Foreign bool `json:"-"`
 	// Rivals is true if the same version has another field that has also had the path asked for.
 	Rivals bool `json:"-"`
 	// Written is true if the version is the Writer.
 	Written bool `json:"-"`
+	// Newest is true if the version is the last of its subject.
+	Newest bool `json:"-"`
 }
 
 // Spellings returns the paths that a field has in the versions of the Writer's subjects. Avro aliases and Protobuf
@@ -56,7 +57,7 @@ func (w *Writer) Spellings(message string, path []string) (spellings []Spelling,
 			routes = followName(routes, name)
 		}
 		for _, r := range routes {
-			r.Written = r.version == own
+			r.Written, r.Newest = r.version == own, r.version == len(versions)-1
 			r.Rivals = slices.ContainsFunc(routes, func(other route) bool {
 				return other.version == r.version && !slices.Equal(other.lineages, r.lineages)
 			})
@@ -72,8 +73,8 @@ type fieldLister func(name string) []namedField
 type namedField struct {
 	name, tag, unset string
 	aliases          []string
-	// owners has the name and the aliases of its Avro record, without namespaces, or else the name of its Protobuf
-	// message together with the field's kind.
+	// owners has the name and the aliases of its Avro record, without namespaces, or else the Protobuf field's
+	// own name.
 	owners []string
 	packed bool                     // as in Spelling
 	number protoreflect.FieldNumber // 0 except in Protobuf
@@ -98,7 +99,6 @@ func followName(routes []route, name string) (next []route) {
 			found[i] = l.add(fields[i])
 		}
 	}
-	markRemovals(routes, fields)
 	holders := map[string][]int{}
 	for _, use := range l.uses {
 		if lineage := l.resolve(use.lineage); !slices.Contains(holders[use.name], lineage) {
@@ -132,27 +132,6 @@ func followName(routes []route, name string) (next []route) {
 		}
 	}
 	return next
-}
-
-// markRemovals gives a Protobuf field another owner if its number returns after a version without it. fields has those
-// of each route.
-func markRemovals(routes []route, fields [][]namedField) {
-	type run struct{ first, last int } // of consecutive versions
-	runs := map[protoreflect.FieldNumber]run{}
-	for i, r := range routes {
-		for j := range fields[i] {
-			field := &fields[i][j]
-			if field.number == 0 {
-				continue
-			}
-			current, known := runs[field.number]
-			if !known || current.last < r.version-1 {
-				current.first = r.version
-			}
-			runs[field.number] = run{current.first, r.version}
-			field.owners[0] += fmt.Sprint(" ", current.first)
-		}
-	}
 }
 
 // lineages numbers the fields of one type through its versions, so that a renamed field keeps its number.
@@ -300,7 +279,7 @@ func fieldsOfMessage(message protoreflect.MessageDescriptor) fieldLister {
 			field := message.Fields().Get(i)
 			fields = append(fields, namedField{
 				name: string(field.Name()), number: field.Number(), unset: unsetText(field),
-				owners: []string{fmt.Sprint(message.Name(), " ", field.Kind())}, fields: fieldsOfMessage(field.Message()),
+				owners: []string{string(field.Name())}, fields: fieldsOfMessage(field.Message()),
 			})
 		}
 		return fields

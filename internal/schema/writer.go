@@ -67,12 +67,17 @@ func (r *Registry) probe(ctx context.Context, frame Frame, view knownSchema) err
 	if err != nil || writer != p.Writer || view.unresolved != nil {
 		return err
 	}
-	for _, message := range view.messages {
-		p.Implied = append(p.Implied, "0", "false", "", enumDefault(message, p.Path))
-	}
-	p.Implied = slices.Compact(slices.Sorted(slices.Values(p.Implied)))
+	p.Implied = view.implied(p.Path)
 	p.AsWritten, err = r.AsWritten(ctx, frame.ID, frame.Origin, p.Path)
 	return err
+}
+
+// implied returns Probe.Implied for a path.
+func (k knownSchema) implied(path []string) (values []string) {
+	for _, message := range k.messages {
+		values = append(values, "0", "false", "", enumDefault(message, path))
+	}
+	return slices.Compact(slices.Sorted(slices.Values(values)))
 }
 
 // enumDefault returns the name that an unset enum at a path has, or "".

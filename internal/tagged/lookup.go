@@ -16,8 +16,8 @@ import (
 const lookupTag = 10_005
 
 // whereTag accompanies lookupTag. It has a skip.Condition in a request, and skip.Fields in a response, both as JSON. A
-// broker that ignores it only rules out less.
-const whereTag = 10_006
+// broker that ignores it only rules out less. Release 0.8 used 10,006, with other values for some fields.
+const whereTag = 10_007
 
 // The limits of a condition, which bound the memory and time of a lookup. A larger one rules out nothing.
 const maxConditionBytes, maxConditionParts, maxConditionItems = 1 << 20, 512, 20_000

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/firnlog/firn/internal/query/term"
+	"github.com/firnlog/firn/internal/schema"
 	"github.com/firnlog/firn/internal/schema/logical"
 )
 
@@ -21,17 +22,30 @@ import (
 type Finder struct {
 	// Leaves are the leaf columns that Any needs.
 	Leaves []int
+	// HasColumn is false if only the column "other" can have the field.
+	HasColumn bool
 
+	search Search
 	probes []probe
 	text   []byte
+}
+
+// Search says which further values a Finder gives.
+type Search struct {
+	Doubts term.Doubt // as in term.Reader
+	// AsStored adds the forms in which JSON has a time or a decimal: a number of units, and base64.
+	AsStored bool
+	// BytesInBase64 leaves out the other spellings of bytes, as the erasures of release 0.8 do.
+	BytesInBase64 bool
 }
 
 // probe is a leaf column with values of the field.
 type probe struct {
 	Place
 	keys     []mapStep
-	within   *term.Reader // reads the field from a JSON column that is wrapped as in wrapperLead; nil for other columns
+	within   *term.Reader // reads the field from JSON or text that is wrapped as in wrapperLead; nil for other columns
 	unscaled bool         // the field is the member unscaledName of a decimal
+	doubt    term.Doubt   // of all its values
 }
 
 // mapStep selects an entry of a map.
@@ -48,13 +62,14 @@ const wrapperName, wrapperLead = "v", `{"v":`
 const unscaledName = "value"
 
 // NewFinder returns a Finder for rows of a Typed schema.
-func NewFinder(schema Schema, path []string) *Finder {
-	b := finderBuilder{Finder: &Finder{}, places: map[*Column]Place{}, others: [][]string{path}}
-	for _, place := range schema.Places() {
+func NewFinder(s Schema, path []string, search Search) *Finder {
+	b := finderBuilder{Finder: &Finder{search: search}, places: map[*Column]Place{}, others: [][]string{path}}
+	for _, place := range s.Places() {
 		b.places[place.Column] = place
 	}
-	b.members(schema, path, nil, probe{}, 0)
-	if other := schema.Of(Other); other != nil {
+	b.members(s, path, nil, probe{}, 0)
+	b.HasColumn = len(b.probes) > 0
+	if other := s.Of(Other); other != nil {
 		b.add(probe{Place: b.places[other]}, b.others...)
 	}
 	return b.Finder
@@ -67,11 +82,23 @@ type finderBuilder struct {
 }
 
 func (b *finderBuilder) members(s Schema, path, fields []string, p probe, repetition uint8) {
+	count := len(slices.DeleteFunc(slices.Clone(s), func(c Column) bool { return c.Holds != "" }))
 	for i := range s {
-		if c := &s[i]; c.Holds == "" && slices.Contains(c.names(), path[0]) {
-			own := append(slices.Clip(fields), c.Field)
-			b.others = append(b.others, slices.Concat(own, path[1:]))
+		c := &s[i]
+		own := append(slices.Clip(fields), c.Field)
+		// A column cannot show that it was a record's sole member. Avro's JSON names a wrapper after its type, as in a.B.
+		mayWrap := count == 1 || strings.Contains(c.Field, ".")
+		switch {
+		case c.Holds != "":
+		case slices.Contains(c.names(), path[0]):
+			if p.doubt == 0 {
+				b.others = append(b.others, slices.Concat(own, path[1:]))
+			}
 			b.column(c, path[1:], own, p, repetition)
+		case mayWrap && len(c.Children) > 0 && b.search.Doubts&term.BehindWrapper != 0:
+			wrapped := p
+			wrapped.doubt |= term.BehindWrapper
+			b.column(c, path, own, wrapped, repetition)
 		}
 	}
 }
@@ -83,11 +110,18 @@ func (b *finderBuilder) column(c *Column, path, fields []string, p probe, repeti
 		b.column(&c.Children[0], path, fields, p, repetition+1)
 	case c.Type == JSON:
 		b.add(p, path)
-	case len(path) == 0 && len(c.Children) == 0:
-		b.add(p)
-	case slices.Equal(path, []string{unscaledName}) && (c.Type == Decimal || c.Type == String):
+	case slices.Equal(path, []string{unscaledName}) && (c.Type == Decimal || c.Type == String) && b.search.AsStored:
 		p.unscaled = true
 		b.add(p)
+	case c.Type == String && (len(path) == 0 || b.search.Doubts&term.InText != 0):
+		b.add(p, path)
+	case len(path) == 0 && len(c.Children) == 0:
+		b.add(p)
+	case len(path) == 0 && b.search.Doubts&term.InObject != 0:
+		p.doubt |= term.InObject
+		for i := range c.Children {
+			b.column(&c.Children[i], nil, fields, p, repetition)
+		}
 	case len(path) > 0 && c.Type == Struct:
 		b.members(c.Children, path, fields, p, repetition)
 	case len(path) > 0 && c.Type == Map:
@@ -96,7 +130,7 @@ func (b *finderBuilder) column(c *Column, path, fields []string, p probe, repeti
 	}
 }
 
-// add adds a probe. paths lead from the value of a JSON column to the field.
+// add adds a probe. paths lead from the value of a column of JSON or text to the field.
 func (b *finderBuilder) add(p probe, paths ...[]string) {
 	var terms []term.Term
 	for _, path := range paths {
@@ -107,6 +141,10 @@ func (b *finderBuilder) add(p probe, paths ...[]string) {
 	}
 	if len(terms) > 0 {
 		p.within = term.NewReader(terms, nil)
+		p.within.Doubts = b.search.Doubts
+		if p.Holds == Other { // it has only some members of each object
+			p.within.Doubts &^= term.BehindWrapper
+		}
 	}
 	b.probes, b.Leaves = append(b.probes, p), append(b.Leaves, p.First)
 	for _, step := range p.keys {
@@ -136,26 +174,59 @@ func (f *Finder) Any(rows *Rows, test func(term.Value) bool) bool {
 	return false
 }
 
-func (f *Finder) anyIn(p *probe, rows *Rows, cell Cell, test func(term.Value) bool) bool {
+func (f *Finder) anyIn(p *probe, rows *Rows, cell Cell, test func(term.Value) bool) (found bool) {
+	visit := func(v term.Value) {
+		v.Doubt |= p.doubt
+		found = found || test(v)
+	}
 	if p.within != nil {
-		f.text = append(append(append(f.text[:0], wrapperLead...), rows.Bytes(cell)...), '}')
-		result, _ := p.within.Read(nil, f.text, nil) // only decoding with a schema can fail
-		return slices.ContainsFunc(result.Values, test)
+		f.text = append(f.text[:0], wrapperLead...)
+		if p.Type == JSON {
+			f.text = append(f.text, rows.Bytes(cell)...)
+		} else {
+			f.text = AppendString(f.text, rows.Bytes(cell))
+		}
+		f.text = append(f.text, '}')
+		p.within.ReadDecoded(schema.Decoded{JSON: f.text}, visit)
+		return found
 	}
 	values := p.valuesOf(rows, cell)
-	if p.unscaled {
+	switch {
+	case p.unscaled:
 		values = appendUnscaled(nil, fmt.Sprint(values[0]))
-	} else if p.Type == Decimal {
-		values = appendUnscaled(values, fmt.Sprint(values[0]))
+	case p.Type == Binary && f.search.BytesInBase64:
+		values = []any{base64.StdEncoding.EncodeToString(rows.Bytes(cell))}
+	case f.search.AsStored:
+		values = p.appendStored(values, cell)
 	}
-	var exact []byte
-	if p.Type == String && !p.unscaled && term.HasFraction(rows.Bytes(cell)) {
-		exact = rows.Bytes(cell)
+	for _, value := range values {
+		var ok bool
+		if f.text, ok = term.AppendTyped(f.text[:0], value); !ok {
+			continue
+		}
+		v := term.Value{Bytes: f.text}
+		if text, isText := value.(string); isText {
+			v.Text = []byte(text)
+		}
+		visit(v)
 	}
-	return slices.ContainsFunc(values, func(value any) (ok bool) {
-		f.text, ok = term.AppendTyped(f.text[:0], value)
-		return ok && test(term.Value{Bytes: f.text, Exact: exact})
-	})
+	return found
+}
+
+// appendStored appends to the values of a cell those that JSON may have had for it.
+func (c *Column) appendStored(values []any, cell Cell) []any {
+	switch micros := int64(cell.Bits); c.Type {
+	case Decimal:
+		return appendUnscaled(values, fmt.Sprint(values[0]))
+	case Date:
+		return append(values, int32(cell.Bits))
+	case TimeOfDay, Timestamp, LocalTimestamp:
+		if micros%microsPerMilli == 0 {
+			values = append(values, micros/microsPerMilli)
+		}
+		return append(values, micros)
+	}
+	return values
 }
 
 // appendUnscaled appends a decimal as Kafka Connect writes it: the two's complement of its digits, in base64. It leaves
@@ -178,13 +249,14 @@ func appendUnscaled(dst []any, decimal string) []any {
 	return append(dst, text)
 }
 
-// valuesOf returns the values that a record may have had for a cell. A time may have been written as a number.
+// valuesOf returns the values that equal a cell.
 func (c *Column) valuesOf(rows *Rows, cell Cell) []any {
 	switch number := int64(cell.Bits); c.Type {
 	case String:
 		return []any{string(rows.Bytes(cell))}
 	case Binary:
-		return []any{base64.StdEncoding.EncodeToString(rows.Bytes(cell))}
+		all := term.SpellingsOf(rows.Bytes(cell))
+		return []any{string(all[0]), string(all[1]), string(all[2])}
 	case UUID:
 		var id [16]byte
 		copy(id[:], rows.Bytes(cell))
@@ -203,21 +275,13 @@ func (c *Column) valuesOf(rows *Rows, cell Cell) []any {
 		}
 		return []any{json.Number(logical.AppendDecimal(nil, binary.BigEndian.AppendUint64(nil, cell.Bits), c.Scale))}
 	case Date:
-		return []any{int32(number), time.Unix(int64(int32(number))*int64(Day/time.Second), 0)}
+		return []any{time.Unix(int64(int32(number))*int64(Day/time.Second), 0)}
 	case TimeOfDay:
 		text, _ := strconv.Unquote(string(AppendTime(nil, TimeOfDay, number, time.Microsecond)))
-		return append(countsOf(number), text)
+		return []any{text}
 	case Timestamp, LocalTimestamp:
-		return append(countsOf(number), time.UnixMicro(number))
+		return []any{time.UnixMicro(number)}
 	default:
 		return []any{number}
 	}
-}
-
-// countsOf returns a time in microseconds, and in milliseconds if that is exact.
-func countsOf(micros int64) []any {
-	if micros%microsPerMilli == 0 {
-		return []any{micros, micros / microsPerMilli}
-	}
-	return []any{micros}
 }

@@ -6,18 +6,11 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/firnlog/firn/internal/jsonscan"
+	"github.com/firnlog/firn/internal/schema"
 	"github.com/firnlog/firn/table/columns"
 )
 
-// maxCachedBytes limits the cache of parsed schemas. It holds hundreds of versions of a wide table.
-const maxCachedBytes = 4 << 20
-
-var (
-	errNoSchema = errors.New(`the value is not an object of "schema" and "payload", as Kafka Connect writes it with ` +
-		`schemas.enable=true`)
-	errNoStruct = errors.New("the payload is not a struct")
-)
+var errNoStruct = errors.New("the payload is not a struct")
 
 // Event is a decoded record.
 type Event struct {
@@ -61,7 +54,7 @@ type Decoder struct {
 	// Debezium requires each value to be a change event, with or without a schema.
 	Debezium bool
 
-	keys, values schemaCache
+	keys, values schema.Envelopes[*Schema]
 	key          bytes.Buffer
 	plain        []byte
 	event        Event
@@ -81,11 +74,11 @@ func (d *Decoder) Decode(record *columns.Record) (*Event, error) {
 	if d.Debezium && d.decodeUsual(record.Value) {
 		return e, nil
 	}
-	s, payload, err := d.values.open(record.Value)
+	s, payload, err := d.values.Open(record.Value, parseSchema)
 	switch {
-	case errors.Is(err, errNoSchema) && !d.Schemas:
+	case errors.Is(err, schema.ErrNoEnvelope) && !d.Schemas:
 		payload = bytes.TrimSpace(record.Value)
-	case errors.Is(err, errNoSchema) && d.Debezium:
+	case errors.Is(err, schema.ErrNoEnvelope) && d.Debezium:
 		if _, reason := e.openEnvelope(bytes.TrimSpace(record.Value)); IsNoChange(reason) {
 			err = fmt.Errorf("%w, and %w", err, reason)
 		}
@@ -99,12 +92,11 @@ func (d *Decoder) Decode(record *columns.Record) (*Event, error) {
 // decodeUsual is a fast path for a change event whose payload starts with {"before":, and that has either the previous
 // record's schema or none. If it returns false, d.event is unchanged.
 func (d *Decoder) decodeUsual(value []byte) bool {
-	var s *Schema
-	if rest, same := bytes.CutPrefix(value, d.values.lead); same && len(d.values.lead) > 0 {
+	s, rest, same := d.values.Repeats(value)
+	if same {
 		if value, same = bytes.CutSuffix(rest, []byte("}")); !same {
 			return false
 		}
-		s = d.values.last
 	} else if d.Schemas {
 		return false
 	}
@@ -151,7 +143,7 @@ func (d *Decoder) decodePayload(s *Schema, payload []byte) (_ *Event, err error)
 		return nil, errNoStruct
 	}
 	e.Record.Value = payload
-	if payload != nil && e.row != nil && e.row.form != formPlain {
+	if payload != nil && e.row != nil && e.row.meaning != nil {
 		d.plain = e.row.appendPlain(d.plain[:0], payload)
 		e.Record.Value = d.plain
 	}
@@ -170,9 +162,9 @@ func (d *Decoder) decodeKey() error {
 	if !bytes.Contains(*key, []byte(`"payload"`)) {
 		return nil
 	}
-	s, payload, err := d.keys.open(*key)
+	s, payload, err := d.keys.Open(*key, parseSchema)
 	switch {
-	case errors.Is(err, errBadSchema):
+	case errors.Is(err, schema.ErrConnectSchema):
 		return fmt.Errorf("in the key, %w", err)
 	case err != nil: // the key is not from Connect's JSON converter, so keep it
 	case isNull(payload):
@@ -187,65 +179,3 @@ func (d *Decoder) decodeKey() error {
 }
 
 func isNull(value []byte) bool { return string(value) == "null" }
-
-// schemaCache splits keys or values into schema and payload, and parses each schema once.
-type schemaCache struct {
-	parsed map[string]*Schema
-	bytes  int
-	lead   []byte // the bytes before the payload in a previous input; an input with this prefix has the schema in last
-	last   *Schema
-}
-
-var errBadSchema = errors.New("the schema is invalid")
-
-// open splits a {"schema":…,"payload":…} object into its parsed schema and its validated payload. The schema is nil if
-// it is JSON null.
-func (c *schemaCache) open(text []byte) (s *Schema, payload []byte, err error) {
-	text = bytes.TrimSpace(text)
-	if rest, same := bytes.CutPrefix(text, c.lead); same && len(c.lead) > 0 {
-		if end := jsonscan.SkipValue(rest, 0); end > 0 && string(rest[end:]) == "}" {
-			return c.last, rest[:end], nil
-		}
-	}
-	var described []byte
-	members := 0
-	if jsonscan.ByteAt(text, 0) != '{' || len(text) != jsonscan.Members(text, func(name, value []byte) {
-		members++
-		switch string(name) {
-		case `"schema"`:
-			described = value
-		case `"payload"`:
-			payload = value
-		}
-	}) {
-		if !jsonscan.Valid(text) {
-			return nil, nil, fmt.Errorf("the value is %w", jsonscan.Fault(text))
-		}
-	}
-	if members != 2 || described == nil || payload == nil {
-		return nil, nil, errNoSchema
-	}
-	if s, err = c.parse(described); err != nil {
-		return nil, nil, fmt.Errorf("%w: %w", errBadSchema, err)
-	}
-	// Both slices share one backing array, so their capacities give the payload's position.
-	if start := cap(text) - cap(payload); start+len(payload) == len(text)-1 && start > cap(text)-cap(described) {
-		c.lead, c.last = append(c.lead[:0], text[:start]...), s
-	}
-	return s, payload, nil
-}
-
-func (c *schemaCache) parse(text []byte) (*Schema, error) {
-	if s, known := c.parsed[string(text)]; known {
-		return s, nil
-	}
-	s, err := parseSchema(text)
-	if err != nil {
-		return nil, err
-	}
-	if c.bytes += len(text); c.parsed == nil || c.bytes > maxCachedBytes {
-		c.parsed, c.bytes = map[string]*Schema{}, len(text)
-	}
-	c.parsed[string(text)] = s
-	return s, nil
-}

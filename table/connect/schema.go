@@ -5,8 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"time"
 
+	"github.com/firnlog/firn/internal/schema"
 	"github.com/firnlog/firn/internal/schema/logical"
 	"github.com/firnlog/firn/table/columns"
 )
@@ -29,27 +29,12 @@ type Schema struct {
 	Plain columns.Column `json:"-"`
 
 	column  columns.Column // the column type, without children
-	form    form
-	unit    time.Duration // the unit of a date or time, if form is formCount
+	logical logical.Type
+	meaning *schema.ConnectType // nil if its values need no conversion
 	byField map[string]*Schema
 	whole   *columns.Column // the column type with its children, cached by declared
 	shape   *Shape
-
-	precision, scale int // set for a decimal
 }
-
-// form identifies how a value is encoded in a JSON payload, and thus which conversion appendPlain applies.
-type form uint8
-
-const (
-	formPlain           form = iota // the value and all values within it need no conversion
-	formNested                      // a map, or a struct or array that contains values that need conversion
-	formCount                       // a date or time as a count of units
-	formUTC                         // a date or time as text, followed by Z
-	formDouble                      // a double, which older JDKs may write with 18 digits
-	formDecimal                     // the unscaled value in base64, or a number
-	formVariableDecimal             // a struct of scale and unscaled value
-)
 
 func parseSchema(text []byte) (*Schema, error) {
 	var s *Schema
@@ -74,7 +59,7 @@ func (s *Schema) Resolve() error {
 	case "array":
 		s.column.Type, children = columns.List, []*Schema{s.Items}
 	case "map":
-		s.column.Type, s.form, children = columns.Map, formNested, []*Schema{s.Keys, s.Values}
+		s.column.Type, children = columns.Map, []*Schema{s.Keys, s.Values}
 	default:
 		if err := s.resolvePrimitive(); err != nil {
 			return err
@@ -84,14 +69,40 @@ func (s *Schema) Resolve() error {
 		if err := child.Resolve(); err != nil {
 			return err
 		}
-		if child.form != formPlain {
-			s.form = formNested
-		}
 		if s.byField != nil {
 			s.byField[child.Field] = child
 		}
 	}
-	return s.resolveLogical()
+	if err := s.resolveLogical(); err != nil {
+		return err
+	}
+	s.resolveMeaning()
+	return nil
+}
+
+// resolveMeaning sets s.meaning from those of its children.
+func (s *Schema) resolveMeaning() {
+	t := &schema.ConnectType{Type: s.Type, Logical: s.logical}
+	switch s.Type {
+	case "struct":
+		for _, field := range s.Fields {
+			t.AddField(field.Field, field.meaning)
+		}
+	case "array":
+		t.Items = s.Items.meaning
+	case "map":
+		t.Keys, t.Items = s.Keys.meaning, s.Values.meaning
+	}
+	s.meaning = t.IfConverts()
+}
+
+// appendPlain appends a valid JSON value as columns.Rows reads it. s may be nil. A value that contradicts its schema is
+// appended unchanged, so that it becomes a misfit.
+func (s *Schema) appendPlain(dst, value []byte) []byte {
+	if s == nil {
+		return append(dst, value...)
+	}
+	return s.meaning.AppendText(dst, value)
 }
 
 func (s *Schema) resolvePrimitive() error {
@@ -105,7 +116,7 @@ func (s *Schema) resolvePrimitive() error {
 	case "float", "float32":
 		s.column.Type = columns.Float
 	case "double", "float64":
-		s.column.Type, s.form = columns.Double, formDouble
+		s.column.Type = columns.Double
 	case "string":
 		s.column.Type, s.column.Short = columns.String, s.Name == "io.debezium.data.Enum"
 	case "bytes":
@@ -128,17 +139,13 @@ func (s *Schema) resolveLogical() error {
 		return fmt.Errorf("the decimal %.40q has no scale", s.Field)
 	case t.Kind == "":
 	case t.Kind == logical.Decimal:
-		s.form, s.precision, s.scale = formDecimal, t.Precision, t.Scale
 		s.column = columns.DecimalOf(t.Precision-t.Scale, t.Scale)
 	case t.Kind == logical.VariableDecimal: // stored as a string, because a decimal column has a fixed scale
-		s.column.Type, s.form = columns.String, formVariableDecimal
-	case t.Unit != 0:
-		s.column.Type, s.form, s.unit = columns.Type(t.Kind), formCount, t.Unit
-	case t.EndsInZ():
-		s.column.Type, s.form = columns.Type(t.Kind), formUTC
+		s.column.Type = columns.String
 	default:
-		s.column.Type, s.form = columns.Type(t.Kind), formPlain
+		s.column.Type = columns.Type(t.Kind)
 	}
+	s.logical = t
 	return nil
 }
 
@@ -148,12 +155,12 @@ func (s *Schema) resolveLogical() error {
 func LogicalType(name string, parameters map[string]json.RawMessage) *columns.SourceType {
 	s := Schema{Name: name, Parameters: parameters}
 	switch err := s.resolveLogical(); {
-	case err != nil || s.column.Type == "" || s.form == formVariableDecimal:
+	case err != nil || s.column.Type == "" || s.logical.Kind == logical.VariableDecimal:
 		return nil
-	case s.form == formDecimal:
-		return &columns.SourceType{Type: columns.Decimal, Precision: s.precision, Scale: s.scale}
+	case s.logical.Kind == logical.Decimal:
+		return &columns.SourceType{Type: columns.Decimal, Precision: s.logical.Precision, Scale: s.logical.Scale}
 	}
-	return &columns.SourceType{Type: s.column.Type, Unit: s.unit}
+	return &columns.SourceType{Type: s.column.Type, Unit: s.logical.Unit}
 }
 
 // after returns the schema of the new row in Debezium's envelope, or nil.

@@ -85,7 +85,7 @@ func (e *Event) readTreeSource(t *columns.Tree, at int) {
 // IsFrom reports whether a record comes from the table named by source (see Event.Source), judging by its topic and
 // decoded key. known is false if these are inconclusive.
 func IsFrom(source, topic string, key []byte) (is, known bool) {
-	routed := jsonscan.Unquote(member(key, routedField))
+	routed := jsonscan.Unquote(jsonscan.Member(key, routedField))
 	if routed != nil {
 		topic = string(routed)
 	}
@@ -96,7 +96,7 @@ func IsFrom(source, topic string, key []byte) (is, known bool) {
 
 // IsRouted reports whether a decoded key contains the field with which Debezium's ByLogicalTableRouter identifies the
 // source table.
-func IsRouted(key []byte) bool { return member(key, routedField) != nil }
+func IsRouted(key []byte) bool { return jsonscan.Member(key, routedField) != nil }
 
 func inTopicName(c rune) rune {
 	if 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9' || c == '.' || c == '-' {
@@ -115,14 +115,14 @@ func (e *Event) OldKey() []byte {
 		return nil
 	}
 	header := bytes.TrimSpace(r.Headers[at].Value)
-	if payload := member(header, "payload"); payload != nil && member(header, "schema") != nil {
+	if payload := jsonscan.Member(header, "payload"); payload != nil && jsonscan.Member(header, "schema") != nil {
 		header = payload
 	}
 	header = e.key.appendPlain(nil, header)
 	var old []byte
 	copied := 0
 	jsonscan.Members(r.Key, func(name, value []byte) {
-		before := member(header, string(jsonscan.Unquote(name)))
+		before := jsonscan.Member(header, string(jsonscan.Unquote(name)))
 		if before == nil {
 			return
 		}

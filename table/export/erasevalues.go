@@ -23,10 +23,17 @@ import (
 type Values struct {
 	// Fields are all paths that the fields have had in the record values.
 	Fields []schema.Spelling
-	// Has reports whether a value of one of the fields is to be erased.
-	Has func(term.Value) bool
+	// Enveloped is true if some records are in Kafka Connect's envelope.
+	Enveloped bool
+	// Former is true if release 0.8 has ordered the erasure, which knew no doubtful values.
+	Former bool
+	// Judge reports whether a row is erased for a value of one of the fields, or is kept in doubt. hasDecimals says
+	// whether text may stand for a decimal.
+	Judge func(v term.Value, hasDecimals bool) (erase, doubtful bool)
 	// Found reports whether a record matched in the topic, in which case its row is erased whatever its cells are.
 	Found func(partition int32, offset, timestampMs int64) bool
+	// Kept is the opposite of Found: the record has stayed in the topic, so its row stays whatever its cells are.
+	Kept func(partition int32, offset, timestampMs int64) bool
 	// FoundAll is false if Found lacks records that the topic had.
 	FoundAll bool
 	// NewMatcher returns a Matcher for one goroutine.
@@ -35,7 +42,7 @@ type Values struct {
 	Unreached func(rows string)
 }
 
-// Matcher reports whether a record is to be erased, and whether it is kept although its value could not be decoded.
+// Matcher reports whether a record is to be erased, and whether it is kept in doubt.
 type Matcher func(value []byte, headers iter.Seq2[[]byte, []byte]) (erase, unknown bool, err error)
 
 // ExclusionsOf returns the fields that a table excludes.
@@ -61,16 +68,23 @@ func (x *erasing) reportUnreached() {
 	layout := x.last.Layout
 	// A repeated erasure reads no data file, and so cannot know.
 	if x.undecoded.Load() || layout.Schema == SchemaRaw && len(x.Values.Fields) > 0 && !x.examined.Load() {
-		x.Values.Unreached("rows or dead letters that cannot be decoded")
+		x.Values.Unreached("rows or dead letters that cannot be decoded or matched with certainty")
 	}
 	if layout.Schema != SchemaRaw && len(x.Values.Fields) > 0 && (!x.Values.FoundAll || len(x.lost) > 0) {
 		x.Values.Unreached("rows that show a listed id in another form")
 	}
+	excluded := exclude.New(layout.excludedPaths())
 	for _, field := range x.Values.Fields {
-		path := tableoption.RowPath(layout.Schema, layout.Mode, field.Path)
-		if path != nil && exclude.New(layout.excludedPaths()).Covers(strings.Join(path, ".")) {
-			x.Values.Unreached("rows without the excluded field " + term.Term{Path: path}.Field())
+		for _, path := range tableoption.RowPaths(layout.Schema, layout.Mode, field.Path, x.Values.Enveloped) {
+			if excluded.Covers(strings.Join(path, ".")) {
+				x.Values.Unreached("rows without the excluded field " + term.Term{Path: path}.Field())
+			}
 		}
+	}
+	hasField := func(f fieldFinder) bool { return f.HasColumn }
+	if layout.Schema != SchemaRaw && len(x.Values.Fields) > 0 && !x.Values.Former &&
+		!slices.ContainsFunc(x.findersIn(x.last.Columns), hasField) {
+		x.Values.Unreached("rows that have the ids under other names, since no column has a field of the erasure")
 	}
 }
 
@@ -127,18 +141,44 @@ func (x *erasing) newRowMatcher(ctx context.Context, table *iceberg.Table, file 
 			m.value, m.leaves = place.First, append(m.leaves, place.First)
 		}
 	}
-	for _, field := range x.Values.Fields {
-		for _, path := range x.rowPaths(all, field) {
-			// The row of a Protobuf message has the default of a field that was not written.
-			test := func(v term.Value) bool { return string(v.Bytes) != field.Unset && x.Values.Has(v) }
-			finder := fieldFinder{columns.NewFinder(all, path), test}
-			m.finders, m.leaves = append(m.finders, finder), append(m.leaves, finder.Leaves...)
-		}
+	m.finders = x.findersIn(all)
+	for _, finder := range m.finders {
+		m.leaves = append(m.leaves, finder.Leaves...)
 	}
 	m.leaves = slices.Compact(slices.Sorted(slices.Values(m.leaves)))
 	x.examined.Store(true)
 	m.reader, err = rewrite.Open(ctx, table.Storage, file, all)
 	return m, err
+}
+
+// findersIn returns a finder for each place at which typed rows may have a field.
+func (x *erasing) findersIn(all columns.Schema) (finders []fieldFinder) {
+	inferred := x.last.Layout.Schema == SchemaInfer
+	for _, field := range x.Values.Fields {
+		search := columns.Search{AsStored: inferred || field.Path[0] == schema.ConnectPayload}
+		switch {
+		case x.Values.Former:
+			search.AsStored, search.BytesInBase64 = true, true
+		case inferred:
+			search.Doubts = term.InObject | term.InText | term.InBase64 | term.BehindWrapper
+		default:
+			search.Doubts = term.InObject | term.InText
+		}
+		test := func(v term.Value) bool {
+			if field.Unset != "" && string(v.Bytes) == field.Unset { // a row has the default of a field that was not written
+				return false
+			}
+			erase, doubtful := x.Values.Judge(v, !inferred)
+			if doubtful {
+				x.undecoded.Store(true)
+			}
+			return erase
+		}
+		for _, path := range x.rowPaths(all, field) {
+			finders = append(finders, fieldFinder{columns.NewFinder(all, path, search), test})
+		}
+	}
+	return finders
 }
 
 // rowPaths returns the paths under which typed rows may have a field.
@@ -147,13 +187,19 @@ func (x *erasing) rowPaths(all columns.Schema, field schema.Spelling) (paths [][
 	if layout.Schema == SchemaRaw || field.Reused { // a column has the former names of its own field
 		return nil
 	}
-	for _, path := range [][]string{field.Path, field.Tagged} {
-		if path = tableoption.RowPath(layout.Schema, layout.Mode, path); len(path) == 0 {
-			continue
-		}
+	hasColumn := func(field string) bool {
+		return slices.ContainsFunc(all, func(c columns.Column) bool { return c.Field == field })
+	}
+	// The topic may no longer have a record in an envelope.
+	enveloped := x.Values.Enveloped ||
+		!x.Values.Former && hasColumn(schema.ConnectSchema) && hasColumn(schema.ConnectPayload)
+	spelled := tableoption.RowPaths(layout.Schema, layout.Mode, field.Path, enveloped)
+	if field.Tagged != nil {
+		spelled = append(spelled, tableoption.RowPaths(layout.Schema, layout.Mode, field.Tagged, false)...)
+	}
+	for _, path := range spelled {
 		paths = append(paths, path)
-		hasColumn := slices.ContainsFunc(all, func(c columns.Column) bool { return c.Field == path[0] })
-		if whole := slices.ContainsFunc(all, typed.MayHoldWholeValue); whole && !hasColumn &&
+		if whole := slices.ContainsFunc(all, typed.MayHoldWholeValue); whole && !hasColumn(path[0]) &&
 			layout.Schema == SchemaRegistry {
 			paths = append(paths, append([]string{typed.WholeValue}, path...))
 		}
@@ -164,8 +210,11 @@ func (x *erasing) rowPaths(all columns.Schema, field schema.Spelling) (paths [][
 // matches reads a row, which must follow the previous one.
 func (m *rowMatcher) matches(row int64, partition int32, offset, timestampMs int64) (bool, error) {
 	// Below the lost end, the row may be that of another record.
-	if offset >= m.lost[partition].Offset && m.Values.Found(partition, offset, timestampMs) {
+	switch known := offset >= m.lost[partition].Offset; {
+	case known && m.Values.Found(partition, offset, timestampMs):
 		return true, nil
+	case known && m.Values.Kept(partition, offset, timestampMs):
+		return false, nil
 	}
 	m.rows.Reset()
 	for _, leaf := range m.leaves {

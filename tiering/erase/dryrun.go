@@ -29,19 +29,29 @@ type Estimate struct {
 	Records            int64  // matching records, including aborted and hidden ones
 	Objects, Bytes     int64  // number and size of the remote segments that would be rewritten
 	Notes              []string
-	Obstacles          []string // problems that would keep the erasure from starting or finishing
-	Copies             []string // the lines of Receipt.Unreached that name the targets of replays
+	// Refusal says why an order would be refused, or is empty. Obstacles has it too, followed by the problems that would
+	// keep an accepted erasure from finishing.
+	Refusal   string
+	Obstacles []string
+	Copies    []string // the lines of Receipt.Unreached that name the targets of replays
 
-	Undecodable int64       // records whose fields are unknown
-	Examples    []Undecoded // the first maxExamples of them
-	withTerm    int64       // records with any value for the list's terms
+	Doubtful int64   // records that are neither clearly a match nor clearly none
+	Examples []Doubt // the first maxExamples of them
+	// For an erasure by terms: the records that were read, and those with the properties of these names in keylist.Match.
+	read, withTerm, withObject, undecodable, similar, shared int64
 }
 
-// Undecoded is a record whose fields are unknown.
-type Undecoded struct {
+// Doubt is a doubtful record.
+type Doubt struct {
 	Partition int32
 	Offset    int64
 	Reason    string
+}
+
+// Refuse notes why an order would be refused.
+func (e *Estimate) Refuse(reason error) {
+	e.Refusal = reason.Error()
+	e.Obstacles = slices.Insert(e.Obstacles, 0, e.Refusal)
 }
 
 // maxExamples bounds the records that an estimate lists.
@@ -87,47 +97,45 @@ type count struct {
 	*Eraser
 	matched  []atomic.Bool // for each key list entry, whether a record matched it
 	room     *rewrite.Room
-	addsRows bool // whether the list must identify the matching records
+	addsRows bool   // whether the list must identify the records for the table
+	inRows   uint32 // the terms that the table's rows have
 
 	mu       sync.Mutex // guards the field below
 	estimate Estimate
 }
 
-// DryRun reads the whole topic on this node, and counts the matching records. It does not change the topic.
-func (r *Eraser) DryRun(ctx context.Context, request Request) (Estimate, error) {
-	leave, err := r.enterCounting(ctx)
-	if err != nil {
-		return Estimate{}, err
-	}
-	defer leave()
+// DryRun is like Examine, but always reads the whole topic on this node. The result's Found has a refusal instead of
+// the error.
+func (r *Eraser) DryRun(ctx context.Context, request Request) (*Examined, error) {
 	x, err := r.begin(ctx, request)
 	if err != nil {
-		return Estimate{}, err
+		return nil, err
 	}
-	ctx = objectstore.WithFlow(ctx, dryRunFlow{})
-	found, err := r.count(ctx, x)
-	if err != nil {
-		return Estimate{}, err
-	}
-	if err = r.check(ctx, x, &found); err == nil && reusesOffsets(x.img, x.topic.ID) {
-		_, err = r.identify(ctx, x.img, x.topic, x.Request)
-	}
+	err = r.examine(ctx, x, true)
+	found := &x.Found
 	found.Obstacles = slices.Concat(r.obstacles(ctx, x.img, x.topic), found.Obstacles)
 	if IsRefusal(err) || isDamage(err) {
-		found.Obstacles, err = slices.Insert(found.Obstacles, 0, err.Error()), nil
+		found.Refuse(err)
+	} else if err != nil {
+		return nil, err
 	}
 	found.Notes, found.Copies = r.Notes(x.img, x.topic.ID, x.Request), r.replayTargets(ctx, x.img, x.topic.ID)
-	return found, err
+	return x, nil
 }
 
-// count reads the records below x.ends. The caller holds r.counting.
-func (r *Eraser) count(ctx context.Context, x *Examined) (Estimate, error) {
-	c := &count{Eraser: r, matched: make([]atomic.Bool, x.List.Len()), room: rewrite.NewRoom(shares)}
-	c.estimate.Entries, c.addsRows = int64(x.List.Len()), x.needsRows()
+// count reads the records below x.ends into x.Found. The caller holds r.counting.
+func (r *Eraser) count(ctx context.Context, x *Examined) error {
+	c := &count{
+		Eraser: r, matched: make([]atomic.Bool, x.List.Len()), room: rewrite.NewRoom(shares), addsRows: x.needsRows(),
+		inRows: x.termsInRows(),
+	}
+	x.Found = Estimate{Entries: int64(x.List.Len()), Matched: make([]bool, x.List.Len())}
+	c.estimate = x.Found
+	found := func(entry int) { c.matched[entry].Store(true) }
 	group, counting := errgroup.WithContext(ctx)
 	group.SetLimit(objectstore.MaxRequests)
 	for i, covered := range x.ends {
-		t := &target{list: x.List, partition: int32(i), covered: covered, heavy: r.options.Heavy}
+		t := &target{list: x.List, partition: int32(i), covered: covered, heavy: r.options.Heavy, found: found}
 		group.Go(func() (err error) {
 			for t.covered.Next < t.covered.End && err == nil {
 				err = retry.Do(counting, untilFinal(), func() error { return c.step(counting, x.topic.ID, t) })
@@ -136,18 +144,22 @@ func (r *Eraser) count(ctx context.Context, x *Examined) (Estimate, error) {
 		})
 	}
 	if err := group.Wait(); err != nil {
-		return Estimate{}, fmt.Errorf("read topic %q: %w", x.Topic, err)
+		return fmt.Errorf("read topic %q: %w", x.Topic, err)
 	}
 	if c.addsRows {
 		x.List.FinishRows(!x.resumed)
 	}
-	c.estimate.Matched = make([]bool, len(c.matched))
+	x.Found = c.estimate
 	for i := range c.matched {
-		if c.estimate.Matched[i] = c.matched[i].Load(); !c.estimate.Matched[i] {
-			c.estimate.Unmatched++
+		x.Found.Matched[i] = c.matched[i].Load()
+		if !x.Found.Matched[i] {
+			x.Found.Unmatched++
 		}
 	}
-	return c.estimate, nil
+	if x.List.Terms() != nil && x.olderRows && x.Found.withTerm == 0 {
+		return x.List.ReadSubject()
+	}
+	return nil
 }
 
 // enterCounting waits until no other request reads a topic.
@@ -248,23 +260,14 @@ func (t *target) visitLocal(batches []byte, visit func(record.Batch) error) (nex
 // reappear after a segment merge.
 func (c *count) counter(t *target, into *Estimate) func(record.Batch) error {
 	visit := t.visitor(func(offset, timestampMs int64, m *keylist.Match) error {
-		for _, entry := range m.Entries {
-			c.matched[entry].Store(true)
-		}
-		if c.addsRows && len(m.Entries) > 0 {
+		into.see(t.partition, offset, m)
+		switch {
+		case !c.addsRows:
+		case m.Terms&c.inRows != 0:
 			t.list.AddRow(t.partition, offset, timestampMs)
-		}
-		if m.Erase {
-			into.Records++
-		}
-		if m.HasTerm {
-			into.withTerm++
-		}
-		if m.Undecodable != nil {
-			into.Undecodable++
-			if len(into.Examples) < maxExamples {
-				into.Examples = append(into.Examples, Undecoded{t.partition, offset, m.Undecodable.Error()})
-			}
+		case m.Resembles && !t.list.KeepRow(t.partition, offset, timestampMs):
+			return refuse("more than %d records would stay although their rows in the table show a listed value: split the "+
+				"file", keylist.MaxRows)
 		}
 		return nil
 	})
@@ -273,6 +276,26 @@ func (c *count) counter(t *target, into *Estimate) func(record.Batch) error {
 			return nil
 		}
 		return visit(batch)
+	}
+}
+
+// see counts a record.
+func (e *Estimate) see(partition int32, offset int64, m *keylist.Match) {
+	add := func(counter *int64, counts bool) {
+		if counts {
+			*counter++
+		}
+	}
+	e.read++
+	add(&e.Records, m.Erase)
+	add(&e.withTerm, m.HasTerm)
+	add(&e.withObject, m.HasObject && !m.HasTerm)
+	add(&e.Doubtful, m.Doubt != nil)
+	add(&e.undecodable, m.Undecodable)
+	add(&e.similar, m.Similar)
+	add(&e.shared, m.Shared)
+	if m.Doubt != nil && len(e.Examples) < maxExamples {
+		e.Examples = append(e.Examples, Doubt{partition, offset, m.Doubt.Error()})
 	}
 }
 
@@ -325,11 +348,16 @@ func (c *count) add(t *target, next int64, parts ...Estimate) {
 		if len(c.estimate.Obstacles) < maxObstacles {
 			c.estimate.Obstacles = slices.Concat(c.estimate.Obstacles, part.Obstacles)
 		}
+		c.estimate.read += part.read
 		c.estimate.withTerm += part.withTerm
-		c.estimate.Undecodable += part.Undecodable
+		c.estimate.withObject += part.withObject
+		c.estimate.Doubtful += part.Doubtful
+		c.estimate.undecodable += part.undecodable
+		c.estimate.similar += part.similar
+		c.estimate.shared += part.shared
 		if len(part.Examples) > 0 {
 			all := append(c.estimate.Examples, part.Examples...) //nolint:gocritic // it is assigned below
-			slices.SortFunc(all, func(a, b Undecoded) int {
+			slices.SortFunc(all, func(a, b Doubt) int {
 				return cmp.Or(cmp.Compare(a.Partition, b.Partition), cmp.Compare(a.Offset, b.Offset))
 			})
 			c.estimate.Examples = all[:min(len(all), maxExamples)]

@@ -28,6 +28,8 @@ type target struct {
 	partition int32
 	covered   image.ErasedPartition
 	heavy     *heavy.Budget
+	// found, if set, is called with each entry of the list for which a record is erased.
+	found func(entry int)
 	// lost is true if records of earlier leader epochs above covered.End also match. A restore leaves such records behind.
 	lost bool
 }
@@ -40,11 +42,17 @@ func (t *target) covers(batch record.Batch) bool {
 type finder struct {
 	*target
 	values *keylist.Matcher // nil for keys and offsets
-	match  keylist.Match
-	err    error // why a record could not be matched; see keylist.Matcher.Match
+	match  keylist.Match    // of each key or offset in the list
+	err    error            // why a record could not be matched; see keylist.Matcher.Match
 }
 
-func (t *target) finder() *finder { return &finder{target: t, values: t.list.Matcher()} }
+func (t *target) finder() *finder {
+	f := &finder{target: t, values: t.list.Matcher(), match: keylist.Match{Erase: true}}
+	if f.values != nil {
+		f.values.Found = t.found
+	}
+	return f
+}
 
 // find returns what the list says about a record, or nil if that is nothing. covers must be true for the batch.
 func (f *finder) find(batch record.Batch, r *record.Record) *keylist.Match {
@@ -59,14 +67,16 @@ func (f *finder) find(batch record.Batch, r *record.Record) *keylist.Match {
 	if !found {
 		return nil
 	}
-	f.match = keylist.Match{Erase: true, Entries: append(f.match.Entries[:0], entry)}
+	if f.found != nil {
+		f.found(entry)
+	}
 	return &f.match
 }
 
 func (f *finder) findValue(r *record.Record) (m *keylist.Match) {
 	if m, f.err = f.values.Match(r.Value, r.Headers()); m != nil && f.lost {
 		// Like a corrupt copy, one with a schema that the topic did not have may hold anything.
-		m.Erase = m.Erase || errors.Is(m.Undecodable, schema.ErrNotFixed)
+		m.Erase = m.Erase || errors.Is(m.Doubt, schema.ErrNotFixed)
 	}
 	return m
 }

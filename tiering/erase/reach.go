@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/firnlog/firn/internal/human"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/query/term"
 	"github.com/firnlog/firn/internal/settings"
@@ -117,16 +118,15 @@ func HideTopics(unreached []string, sees func(topic string) bool) []string {
 }
 
 // noteReach adds to a request the records and rows that it may miss.
-func (r *Eraser) noteReach(x *Examined) {
+func (x *Examined) noteReach() {
 	export := settings.ExportOf(x.topic.Configs)
 	miss := func(copies, advice string) {
 		x.Unreached = append(slices.Clip(x.Unreached), copies)
 		x.Notes = append(slices.Clip(x.Notes), "The erasure does not reach "+copies+". "+advice)
 	}
-	compacts := r.isCompacted(x.img, x.topic.ID) && export.Mode == "append"
 	if x.List.ByOffset() {
 		const advice = "To remove all that concerns a person, erase by key, field or header."
-		if export.Table != "" && (compacts || x.hasOlderRows()) {
+		if x.olderRows {
 			miss("older rows of table "+export.Table+" at other offsets, which a search of the topic no longer finds", advice)
 		}
 		if slices.ContainsFunc(x.topic.Partitions, func(p *image.Partition) bool {
@@ -137,6 +137,7 @@ func (r *Eraser) noteReach(x *Examined) {
 	}
 	if x.List.Terms() != nil {
 		x.noteOtherNames()
+		x.noteDoubts()
 	}
 	if x.List.Terms() == nil || export.Table == "" {
 		return
@@ -153,17 +154,37 @@ func (r *Eraser) noteReach(x *Examined) {
 			x.Notes = append(slices.Clip(x.Notes), fmt.Sprintf("More than %d records match, so table %s finds the rows of the "+
 				"others only by value. %s", keylist.MaxRows, export.Table, advice))
 		}
-		if compacts || x.hasOlderRows() {
+		if x.olderRows {
 			miss("older rows of table "+export.Table+" that show a listed id in another form", advice)
 		}
 	}
 	if x.Undecodable == EraseUndecodable {
-		x.Notes = append(slices.Clip(x.Notes), "Table "+export.Table+" also loses its dead letters and raw rows that "+
-			"cannot be decoded, even if the topic no longer has their records.")
+		x.Notes = append(slices.Clip(x.Notes), "Table "+export.Table+" also loses its dead letters and rows that "+
+			"cannot be decoded or are doubtful, even if the topic no longer has their records.")
+	}
+	if x.olderRows && x.Found.Records == 0 {
+		x.Notes = append(slices.Clip(x.Notes), "No record matches, but table "+export.Table+" may have older rows that do. "+
+			"Only the erasure itself reads the table.")
 	}
 }
 
-// noteOtherNames shows the renames that a request follows, because a reused Protobuf number can look like one.
+// noteDoubts adds to a request what its fields have left open.
+func (x *Examined) noteDoubts() {
+	if kept := x.Found.Doubtful; x.Undecodable == KeepUndecodable && kept > 0 {
+		x.Unreached = append(slices.Clip(x.Unreached), human.Count(kept, "record")+
+			" of the topic that could not be decoded or matched with certainty, and that the order has kept")
+	}
+	if similar := x.Found.similar; similar > 0 {
+		x.Notes = append(slices.Clip(x.Notes), "The erasure keeps "+human.Count(similar, "record")+" whose text spells a "+
+			`listed number in another way, as "7.0" does 7. If that is the same id, list it as the text has it.`)
+	}
+	if objects := x.Found.withObject; objects > 0 && x.Found.withTerm > 0 {
+		x.Notes = append(slices.Clip(x.Notes), "A field is an object without a listed value in "+
+			human.Count(objects, "record")+". Check that these do not have the ids in an encoded form.")
+	}
+}
+
+// noteOtherNames shows the renames that a request follows.
 func (x *Examined) noteOtherNames() {
 	for _, s := range x.List.Spellings() {
 		other := term.Term{Path: s.Path}

@@ -58,11 +58,10 @@ func (r *Eraser) readSchemas(ctx context.Context, x *Examined, e *image.Erasure)
 	for i := range x.ends {
 		x.ends[i].End = min(x.ends[i].End, e.Partitions[i].End)
 	}
-	found, err := r.count(objectstore.WithFlow(ctx, dryRunFlow{}), x)
-	if err != nil {
+	if err := r.count(objectstore.WithFlow(ctx, dryRunFlow{}), x); err != nil {
 		return err
 	}
-	return x.checkUndecodable(&found)
+	return x.checkDoubts()
 }
 
 func (r *Eraser) replaceList(ctx context.Context, e *image.Erasure, list *keylist.List) error {

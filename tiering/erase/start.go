@@ -23,11 +23,16 @@ type Request struct {
 	Unreached []string
 	// AllRows makes an erasure by offset remove every row that the topic's table has at those offsets.
 	AllRows bool
-	// Undecodable says what an erasure by field does with records that cannot be decoded. If it is empty, such records
-	// prevent the erasure.
+	// Undecodable says what an erasure by field does with doubtful records, such as those that cannot be decoded. If it
+	// is empty, such records prevent the erasure.
 	Undecodable string
-	Notes       []string // warnings for the user
-	Table       Table
+	Unrelated   [][]string // as in keylist.Choices
+	// EraseShared lets an erasure by field take the change events that are the only source of another person's row.
+	EraseShared bool
+	// AllowNoMatch lets an erasure by terms start although it has found no record.
+	AllowNoMatch bool
+	Notes        []string // warnings for the user
+	Table        Table
 }
 
 // The values of Request.Undecodable.
@@ -40,6 +45,7 @@ const (
 type Table struct {
 	Excludes func(path []string) bool // whether the rows lack a field; may be nil
 	Start    map[int32]int64          // by partition, an offset below which the table has no row
+	Next     map[int32]int64          // by partition, the offset at which it continues
 }
 
 // orderTimeout limits the time to store an erasure.
@@ -54,9 +60,12 @@ func listKey(cluster kafka.UUID, orderedAt int64, id kafka.UUID) string {
 	return fmt.Sprintf("%s%020d-%s.keys", listPrefix(cluster), orderedAt, id.Hex())
 }
 
-// Start is Examine followed by Order.
+// Start is Examine, CheckMatches and Order for one topic.
 func (r *Eraser) Start(ctx context.Context, request Request) (Status, error) {
 	x, err := r.Examine(ctx, request)
+	if err == nil {
+		err = CheckMatches(x)
+	}
 	if err != nil {
 		return Status{}, err
 	}
@@ -92,11 +101,7 @@ func (r *Eraser) Order(ctx context.Context, x *Examined) (Status, error) {
 }
 
 func (r *Eraser) putList(ctx context.Context, key string, list *keylist.List) error {
-	data := list.Encode()
-	if len(data) > keylist.MaxBytes {
-		return refuse("the values and the topic's schemas take more than %d bytes: split the file", keylist.MaxBytes)
-	}
-	if err := r.put(ctx, key, data); err != nil {
+	if err := r.put(ctx, key, list.Encode()); err != nil {
 		return fmt.Errorf("store the key list: %w", err)
 	}
 	return nil

@@ -31,8 +31,8 @@ const (
 	maxEntries = 1 << 28
 	// maxDecompressed limits the memory for a batch's records. The block of a larger batch stays unindexed.
 	maxDecompressed = 8 << 20
-	// stepRecords is the number of records between two calls of heavy.Budget.Yield.
-	stepRecords = 64
+	// stepRecords and stepValues are the most records and values between two calls of heavy.Budget.Yield.
+	stepRecords, stepValues = 64, 4096
 )
 
 // entry says that a block has a value with a hash. The hash is in the upper half.
@@ -77,6 +77,7 @@ type Builder struct {
 	heavy      *heavy.Budget
 	hasher     *hasher
 	terms      *term.Reader
+	visit      func(term.Value) // b.add, bound once
 	indexesKey bool
 	schemas    Schemas
 	writers    map[schema.ID]uint64 // the bit of each writer in a block
@@ -86,6 +87,7 @@ type Builder struct {
 	blockEnd int64 // the position at which the next block starts
 	bins     [1 << maxPageBits]bin
 	entries  int64
+	values   int64 // so far, including repeated ones
 	spool    spool
 	encoded  []byte // reused for runs and pages
 	err      error  // the first failure of the spool or of the registry
@@ -108,7 +110,7 @@ func NewBuilder(options BuildOptions) *Builder {
 		parsed, err := term.Parse(text)
 		terms, b.err = append(terms, parsed), cmp.Or(b.err, err)
 	}
-	b.terms = term.NewReader(terms, b.decode)
+	b.terms, b.visit = term.NewReader(terms, b.decode), b.add
 	return b
 }
 
@@ -144,12 +146,9 @@ func (b *Builder) blockFor(batch record.Batch) *block {
 }
 
 func (b *Builder) addRecord(r *record.Record, in *block) error {
-	read, err := b.terms.Read(r.Key, r.Value, r.Headers())
+	read, err := b.terms.Read(r.Key, r.Value, r.Headers(), b.visit)
 	if err != nil {
 		return fmt.Errorf("decode a value: %w", err)
-	}
-	for _, value := range read.Values {
-		b.add(value.Term, value.Bytes)
 	}
 	for i, traits := range read.Traits {
 		in.traits[i] |= byte(traits | read.Kinds[i])
@@ -193,8 +192,12 @@ func (b *Builder) decode(frame schema.Frame) (decoded schema.Decoded, err error)
 	return decoded, err
 }
 
-func (b *Builder) add(position int, value []byte) {
-	hash := b.hasher.sum(position, value)
+func (b *Builder) add(value term.Value) {
+	b.values++
+	if b.values%stepValues == 0 {
+		b.heavy.Yield()
+	}
+	hash := b.hasher.sum(value.Term, value.Bytes)
 	into := &b.bins[hash>>(hashBits-maxPageBits)]
 	if size := len(into.entries); size == binEntries {
 		// Spill only if removing duplicates frees little, so that a frequent value takes no more room than its blocks.

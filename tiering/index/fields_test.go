@@ -1,8 +1,11 @@
 package index
 
 import (
+	"encoding/hex"
 	"errors"
 	"fmt"
+	"os"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -70,7 +73,7 @@ func TestConditionsKeepTheBlocksThatMayMatch(t *testing.T) {
 	for line := range slices.Chunk(index.data, 32) {
 		fmt.Fprintf(&text, "%x\n", line)
 	}
-	golden.Check(t, "testdata/index-v2.golden", text.String())
+	golden.Check(t, "testdata/index-v2-fields.golden", text.String())
 	one, x, other := leaf("value:a.id", "1"), leaf("value:b", "x"), leaf("value:c", "1")
 	for name, c := range map[string]struct {
 		where *skip.Condition
@@ -95,6 +98,32 @@ func TestConditionsKeepTheBlocksThatMayMatch(t *testing.T) {
 	got := fmt.Sprint(h.Writers, h.Present(), h.UndecodableShare(h.Terms), h.UndecodableShare(h.Terms[:1]))
 	if want := "[7/f 8/f 100/] [value:a.id value:b] 0.25 0"; got != want {
 		t.Errorf("the header has %s, want %s", got, want)
+	}
+}
+
+// Release 0.8 would have left out the fields of a record in Kafka Connect's envelope.
+func TestAnIndexOfRelease08ServesOnlyKeysAndHeaders(t *testing.T) {
+	text := must(os.ReadFile("testdata/index-v2.golden"))
+	index := &stored{key: keyOf(0, 8), data: must(hex.DecodeString(strings.ReplaceAll(string(text), "\n", "")))}
+	for where, want := range map[*skip.Condition]string{leaf("value:a.id", "1"): "[{0 8}]", leaf("key", "2"): "[{2 3}]"} {
+		if got := fmt.Sprint(must(index.left(skip.Lookup{Where: where}, 0))); got != want {
+			t.Errorf("%s: reads %s, want %s", where.Term, got, want)
+		}
+	}
+	if h := must(ReadHeader(t.Context(), index, index.key, 0)); h.Covers([]string{"value:b"}) || !h.Covers([]string{"key"}) {
+		t.Errorf("the header has the terms %s", h.Terms)
+	}
+}
+
+func TestALongListTakesNoMoreMemoryThanItsBatch(t *testing.T) {
+	value := `{"b":[` + strings.Repeat("1e399,", 200_000) + "2]}"
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	index := must(withValues(t, value))
+	runtime.ReadMemStats(&after)
+	left := must(index.left(skip.Lookup{Where: leaf("value:b", "2")}, 0))
+	if used := after.TotalAlloc - before.TotalAlloc; used > 8*uint64(len(value)) || len(left) != 1 {
+		t.Errorf("%d bytes for a value of %d, and reads %v", used, len(value), left)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"hash/crc32"
 	"math/bits"
 	"slices"
+	"strings"
 
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/query/skip"
@@ -39,6 +40,22 @@ const (
 	maxHeaderBytes = 2 << 20
 	maxPageBytes   = 1 << 20
 )
+
+// Release 0.8 stored a field as in firn.index, and did not look into Kafka Connect's envelope or decode all logical
+// types. A field is now stored with another prefix. Each release therefore finds that the other's index lacks the
+// field, scans the segment instead, and rebuilds the index.
+const storedField, outdatedField = "field:", "outdated:"
+
+// termOf converts a stored term to one of Header.Terms.
+func termOf(stored string) string {
+	if path, isField := strings.CutPrefix(stored, storedField); isField {
+		return skip.FieldTerm + path
+	}
+	if skip.IsField(stored) {
+		return outdatedField + stored
+	}
+	return stored
+}
 
 // ErrDamaged means that an object is not an intact index of its segment.
 var ErrDamaged = errors.New("the index is damaged")
@@ -99,7 +116,13 @@ func (h *Header) valueBits() int { return hashBits - h.pageBits + h.blockBits() 
 func (h *Header) encode(pageSizes []int) []byte {
 	dst := append([]byte(magic), version, 0, 0, 0, 0)
 	dst = appendText(append(dst, h.salt[:]...), h.segment.String())
-	dst = appendTexts(dst, h.Terms)
+	stored := slices.Clone(h.Terms)
+	for i, term := range stored {
+		if path, isField := strings.CutPrefix(term, skip.FieldTerm); isField {
+			stored[i] = storedField + path
+		}
+	}
+	dst = appendTexts(dst, stored)
 	if slices.ContainsFunc(h.Terms, skip.IsField) {
 		dst[len(magic)] = fieldsVersion
 		dst = appendTexts(dst, h.Writers)
@@ -162,7 +185,7 @@ func parseHeader(data []byte, of segment.Key) (*Header, error) {
 		return nil, damaged("it belongs to %q", key)
 	}
 	for range f.number(skip.MaxTerms) {
-		h.Terms = append(h.Terms, f.text())
+		h.Terms = append(h.Terms, termOf(f.text()))
 	}
 	b, flags := block{start: of.BaseOffset}, int64(unindexed|schemaKeys)
 	if data[len(magic)] == fieldsVersion {

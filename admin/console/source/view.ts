@@ -217,6 +217,7 @@ export type ErasureEstimate = {
   bytes: number;
   notes: string[];
   obstacles: string[];
+  refusal?: string;
   undecodable?: number;
   undecodable_records?: UndecodableRecord[];
 };

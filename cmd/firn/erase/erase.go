@@ -29,9 +29,10 @@ var errNoMatch = errors.New("no record matches the file: check the topic, and th
 type flags struct {
 	keys, encoding, offsets            string
 	values, valueEncoding, undecodable string
-	fields, headers                    []string
+	fields, headers, unrelated         []string
 	salt                               string // of --resume: what an erasure printed when it was started
 	dryRun, wait, allRows              bool
+	eraseShared, allowNoMatch          bool
 	server                             *cli.HTTPFlag
 }
 
@@ -44,8 +45,8 @@ func Command() *cobra.Command {
 			"and each topic's table. Other records keep their offsets. There is no prompt and no undo.\n" +
 			"The command returns when the order is stored. With --dry-run or --wait, the exit status is 1 if no\n" +
 			"record matches.\n\n" +
-			"--values first reads the topics, and --offsets the partitions of a compacted topic. If the order is\n" +
-			"refused for one topic, nothing is erased from any.",
+			"--values first reads the topics, and is refused if nothing can match. --offsets reads the partitions of\n" +
+			"a compacted topic. If the order is refused for one topic, nothing is erased from any.",
 		Example: "  echo N14228 >aircraft.txt\n" +
 			"  firn erase flights --keys aircraft.txt --dry-run\n" +
 			"  firn erase flights --field tail --values aircraft.txt --wait    # takes over 15 minutes",
@@ -58,7 +59,12 @@ func Command() *cobra.Command {
 	set.StringArrayVar(&f.fields, "field", nil, "`PATH` of a field that has the values, such as customer.id; repeatable")
 	set.StringArrayVar(&f.headers, "header", nil, "`NAME` of a header that has the values; repeatable")
 	set.StringVar(&f.valueEncoding, "value-encoding", "text", "`ENCODING` of the values of headers, as for keys")
-	set.StringVar(&f.undecodable, "undecodable", "", "`CHOICE` for records whose fields cannot be decoded: erase or keep")
+	set.StringVar(&f.undecodable, "undecodable", "", "`CHOICE` for doubtful records, which a dry run lists: erase or keep")
+	set.StringArrayVar(&f.unrelated, "unrelated-field", nil,
+		"`PATH` of a field that schemas link to a --field, but that has other ids; repeatable")
+	set.BoolVar(&f.eraseShared, "erase-shared", false,
+		"also erase the change events by which a row has passed to another person; a table keeps that row")
+	set.BoolVar(&f.allowNoMatch, "allow-no-match", false, "with --values, start the erasure even if no record matches")
 	set.Func("offsets", "`FILE` with one PARTITION:OFFSET on each line; - is standard input", once(&f.offsets))
 	set.BoolVar(&f.allRows, "all-rows", false,
 		"with --offsets, also remove the table's rows of an earlier topic or of lost records at those offsets")
@@ -105,11 +111,17 @@ func (f *flags) check(topics int, resume bool) error {
 		{f.valueEncoding != "text" && (f.headers == nil || f.fields != nil), "--value-encoding is only for --header"},
 		{!slices.Contains([]string{"", "erase", "keep"}, f.undecodable), "--undecodable must be erase or keep"},
 		{f.undecodable != "" && f.fields == nil, "--undecodable requires --field"},
+		{(f.unrelated != nil || f.eraseShared) && f.fields == nil, "--unrelated-field and --erase-shared require --field"},
+		{f.allowNoMatch && f.values == "", "--allow-no-match requires --values"},
 	} {
 		if rule.broken {
 			return errors.New(rule.text)
 		}
 	}
+	return f.checkTerms()
+}
+
+func (f *flags) checkTerms() error {
 	for _, text := range f.terms() {
 		if _, err := term.Parse(text); err != nil {
 			return err
@@ -118,7 +130,8 @@ func (f *flags) check(topics int, resume bool) error {
 	if strings.Contains(strings.Join(f.headers, ""), "=") { // the receipt would keep the value
 		return errors.New("--header takes only a name here: put the values into the file")
 	}
-	return nil
+	_, err := keylist.ParseUnrelated(f.unrelated, f.terms())
+	return err
 }
 
 func (f *flags) terms() (terms []string) {
@@ -181,12 +194,15 @@ func (f *flags) send(cmd *cobra.Command, path string, topics []string, one, seve
 	if err != nil {
 		return err
 	}
-	query := url.Values{"format": {string(format)}, "field": f.fields, "header": f.headers}
+	query := url.Values{"format": {string(format)}, "field": f.fields, "header": f.headers, "unrelated_field": f.unrelated}
 	if f.undecodable != "" {
 		query.Set("undecodable", f.undecodable)
 	}
-	if f.allRows {
-		query.Set("all_rows", "true")
+	switches := map[string]bool{"all_rows": f.allRows, "erase_shared": f.eraseShared, "allow_no_match": f.allowNoMatch}
+	for name, isSet := range switches {
+		if isSet {
+			query.Set(name, "true")
+		}
 	}
 	if resume {
 		query.Set("resume", "true")
@@ -209,9 +225,11 @@ func (f *flags) estimate(cmd *cobra.Command, topics []string) (*estimate, error)
 		found = sumOf(all)
 	}
 	switch {
+	case found.Refusal != "":
+		return found, fmt.Errorf("the order would be refused: %s", found.Refusal)
 	case len(found.Obstacles) > 0:
-		return found, fmt.Errorf("the erasure could not be done: %s", found.Obstacles[0])
-	case found.Records == 0:
+		return found, fmt.Errorf("the erasure could not finish now: %s", found.Obstacles[0])
+	case found.Records == 0 && f.values == "": // for values, the node has decided
 		return found, errNoMatch
 	}
 	return found, nil
@@ -226,6 +244,9 @@ func (f *flags) order(cmd *cobra.Command, topics []string) (_ *order, err error)
 	ordered.Erasures = several.Erasures
 	if f.wait {
 		err = await(cmd, f.server, ordered.each()...)
+	}
+	if f.allowNoMatch && errors.Is(err, errNoMatch) {
+		err = nil
 	}
 	if len(several.Failures) > 0 {
 		err = fmt.Errorf("repeat the command for the topics that have failed: %s", strings.Join(several.Failures, "; "))

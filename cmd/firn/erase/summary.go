@@ -120,6 +120,9 @@ func sumOf(all view.ErasureEstimates) *estimate {
 		topics, sum.Entries, sum.Terms = append(topics, e.Topic), e.Entries, e.Terms
 		sum.Records, sum.Objects, sum.Bytes = sum.Records+e.Records, sum.Objects+e.Objects, sum.Bytes+e.Bytes
 		sum.Undecodable += e.Undecodable
+		if sum.Refusal == "" && e.Refusal != "" {
+			sum.Refusal = e.Topic + ": " + e.Refusal
+		}
 		notes.add(e.Topic, e.Notes)
 		for _, obstacle := range e.Obstacles {
 			sum.Obstacles = append(sum.Obstacles, e.Topic+": "+obstacle)
@@ -144,7 +147,8 @@ func (e *estimate) WriteText(w io.Writer) error {
 		rows = append(rows, []string{one.Topic, cli.Decimal(one.Records), cli.Decimal(one.Objects)})
 		shown := one.UndecodableRecords[:min(len(one.UndecodableRecords), shownUndecodable)]
 		for _, r := range shown {
-			undecodable = append(undecodable, fmt.Sprintf("%s %d:%d: %s", one.Topic, r.Partition, r.Offset, r.Reason))
+			undecodable = append(undecodable, cli.Printable(fmt.Sprintf("%s %d:%d: %s", one.Topic, r.Partition, r.Offset,
+				r.Reason)))
 		}
 		if more := one.Undecodable - int64(len(shown)); more > 0 {
 			undecodable = append(undecodable, fmt.Sprintf("%d more in %s; -f json lists up to 1,000", more, one.Topic))
@@ -156,7 +160,7 @@ func (e *estimate) WriteText(w io.Writer) error {
 			return err
 		}
 	}
-	writeList(w, "Records that cannot be decoded", undecodable)
+	writeList(w, "Records that cannot be decoded or matched with certainty", undecodable)
 	writeList(w, "Notes", e.Notes)
 	writeList(w, "Obstacles", e.Obstacles)
 	return nil

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"iter"
-	"slices"
 
 	"github.com/firnlog/firn/internal/jsonscan"
 	"github.com/firnlog/firn/internal/schema"
@@ -30,10 +29,10 @@ const (
 // The Traits of Result.Kinds.
 const (
 	Number Traits = OddTime << (iota + 1)
-	Text
+	Text          // also bytes
 	Boolean
-	List  // at the end of the path, or on the way
-	Other // null, or text of digits in Protobuf, whose JSON has such text for 64-bit integers too
+	List // at the end of the path, or on the way
+	Null
 )
 
 // Inconclusive reports whether an error of a Decode says nothing about the record.
@@ -42,94 +41,121 @@ func Inconclusive(err error) bool {
 		errors.Is(err, context.DeadlineExceeded)
 }
 
-// Value is a canonical value. Term is a position in the Reader's terms.
+// Value is a canonical value. Its bytes are valid only during the visit. A null key, and a field that is absent or
+// null, have none. A repeated header and a list have several, and a null header has an empty one.
 type Value struct {
-	Term  int
+	Term  int // a position in the Reader's terms
 	Bytes []byte
-	Exact []byte // a field's text as it was written, if HasFraction is true of it
+	Text  []byte // what a field has if that is text, and otherwise nil
+	// Doubt says why this may not be a value of the field, or is 0.
+	Doubt Doubt
+
+	walker *walker // knows the members that lead to it
 }
 
-// Result is what a record has for a Reader's terms. It is valid until the next Read, and may alias the record.
+// Result is what else a record has for a Reader's terms. It is valid until the next Read.
 type Result struct {
-	// Values has nothing for a null key, or for a field that is absent or null. A repeated header and a list give several
-	// values. A null header gives an empty one.
-	Values []Value
 	// Traits and Kinds have an item for each term.
 	Traits, Kinds []Traits
-	// Undecodable is the reason why the fields are unknown, or nil. Values still has the key and the headers.
+	// Undecodable is the reason why the fields are unknown, or nil. The key and the headers are still visited.
 	Undecodable error
 	// Schema is the id with which the value was decoded. It is zero for plain JSON, and if no term is a field.
 	Schema schema.ID
+	// InEnvelope is true if the value is in the envelope of Kafka Connect.
+	InEnvelope bool
 	// KeyHasSchema is true if the key may have a schema id. Its canonical value is still its stored bytes.
 	KeyHasSchema bool
 }
 
-// Reader reads the values of terms from records. It does not allocate, except to decode Avro and Protobuf. It is not
-// safe for concurrent use.
+// Reader reads the values of terms from records. It keeps no value, so its memory depends only on the size of a record.
+// It does not allocate for plain JSON, unless it looks for doubts. It is not safe for concurrent use.
 type Reader struct {
-	terms   []Term
-	fields  []int // the positions of the fields among the terms
-	decode  Decode
-	visit   func(name, value []byte) bool // r.header, bound once
-	result  Result
-	found   []Value // the JSON of the fields, collected before the whole value is known to be valid
-	text    []byte  // holds the canonical values of fields
-	scratch []byte
+	// Doubts are the kinds of doubtful values to visit too.
+	Doubts Doubt
+	// KeepsEnvelopes makes it read Kafka Connect's JSON like any other, as the erasures of release 0.8 do.
+	KeepsEnvelopes bool
+
+	terms       []Term
+	fields      []int // the positions of the fields among the terms
+	decode      Decode
+	connect     schema.ConnectDecoder
+	visitHeader func(name, value []byte) bool // r.header, bound once
+	found       []member                      // the first steps of the fields, collected while the JSON is validated
+	walker
 
 	valueID, globalID []byte // the headers with the value's schema id
 	hasValueID        bool
-	kind              schema.Kind // of the value; empty without a schema
 }
 
-// NewReader returns a Reader. decode may be nil if no term is a field.
+// member is a member of the outermost object with which a field's path starts.
+type member struct {
+	term        int
+	name, value []byte
+}
+
+// NewReader returns a Reader. decode may be nil if no term is a field, or if only ReadDecoded is used.
 func NewReader(terms []Term, decode Decode) *Reader {
-	r := &Reader{terms: terms, decode: decode, result: Result{Traits: make([]Traits, len(terms))}}
-	r.result.Kinds = make([]Traits, len(terms))
+	r := &Reader{terms: terms, decode: decode}
+	r.result = Result{Traits: make([]Traits, len(terms)), Kinds: make([]Traits, len(terms))}
 	for i, t := range terms {
 		if t.IsField() {
 			r.fields = append(r.fields, i)
 		}
 	}
-	r.visit = r.header
+	r.visitHeader = r.header
 	return r
 }
 
-// Read reads a record, as in Read(r.Key, r.Value, r.Headers()). headers may be nil. An error says nothing about the
-// record: the registry is unavailable, memory is short, or the context has ended.
-func (r *Reader) Read(key, value []byte, headers iter.Seq2[[]byte, []byte]) (*Result, error) {
-	result := &r.result
-	clear(result.Traits)
-	clear(result.Kinds)
-	*result = Result{Values: result.Values[:0], Traits: result.Traits, Kinds: result.Kinds}
-	r.valueID, r.globalID, r.hasValueID, r.kind = nil, nil, false, ""
+// Read visits the values of a record, as in Read(r.Key, r.Value, r.Headers(), visit). headers may be nil. An error says
+// nothing about the record: the registry is unavailable, memory is short, or the context has ended.
+func (r *Reader) Read(key, value []byte, headers iter.Seq2[[]byte, []byte], visit func(Value)) (*Result, error) {
+	result := r.begin(visit)
+	r.valueID, r.globalID, r.hasValueID = nil, nil, false
 	for i := range r.terms {
 		if t := &r.terms[i]; key != nil && t.Header == "" && !t.IsField() {
-			result.Values = append(result.Values, Value{Term: i, Bytes: key})
+			visit(Value{Term: i, Bytes: key})
 		}
 	}
 	if headers != nil {
-		headers(r.visit)
+		headers(r.visitHeader)
 	}
 	_, framed := schema.Unframe(key, nil)
 	result.KeyHasSchema = framed || result.KeyHasSchema && key != nil
 	if len(r.fields) == 0 || value == nil {
 		return result, nil
 	}
-	text, err := r.written(value)
-	if err != nil && Inconclusive(err) {
+	switch err := r.readValue(value); {
+	case err == nil:
+	case Inconclusive(err):
 		return nil, err
-	}
-	result.Undecodable = err
-	if err == nil && !r.readFields(bytes.TrimSpace(text)) {
-		result.Undecodable = ErrNotJSON
+	default:
+		result.Undecodable = err
 	}
 	return result, nil
+}
+
+// ReadDecoded is like Read, for the fields of a value that is already decoded.
+func (r *Reader) ReadDecoded(decoded schema.Decoded, visit func(Value)) *Result {
+	result := r.begin(visit)
+	if err := r.readFields(decoded); err != nil {
+		result.Undecodable = err
+	}
+	return result
+}
+
+func (r *Reader) begin(visit func(Value)) *Result {
+	result := &r.result
+	clear(result.Traits)
+	clear(result.Kinds)
+	*result = Result{Traits: result.Traits, Kinds: result.Kinds}
+	r.visit = visit
+	return result
 }
 
 func (r *Reader) header(name, value []byte) bool {
 	for i := range r.terms {
 		if len(name) > 0 && r.terms[i].Header == string(name) {
-			r.result.Values = append(r.result.Values, Value{Term: i, Bytes: value})
+			r.visit(Value{Term: i, Bytes: value})
 		}
 	}
 	switch string(name) { // as schema.Header chooses
@@ -145,121 +171,107 @@ func (r *Reader) header(name, value []byte) bool {
 	return true
 }
 
-// written returns a value as JSON.
-func (r *Reader) written(value []byte) ([]byte, error) {
+// readValue visits the values of the fields, or returns why it cannot.
+func (r *Reader) readValue(value []byte) error {
 	header := r.globalID
 	if r.hasValueID {
 		header = r.valueID
 	}
 	frame, framed := schema.Unframe(value, header)
 	if !framed {
-		return value, nil
+		return r.readJSON(bytes.TrimSpace(value))
 	}
-	frame.Written = true
+	frame.Typed, frame.Written = true, true
 	decoded, err := r.decode(frame)
 	if other, found := frame.Instead(err); found {
-		frame, other.Written = other, true
+		frame, other.Typed, other.Written = other, true, true
 		decoded, err = r.decode(other)
 	}
-	if err == nil {
-		r.result.Schema, r.kind = frame.ID, decoded.Kind
+	if err != nil {
+		return err
 	}
-	return decoded.JSON, err
+	r.result.Schema = frame.ID
+	return r.readFields(decoded)
 }
 
-// readFields adds the values of the fields, unless text is invalid.
-func (r *Reader) readFields(text []byte) (valid bool) {
-	r.found, r.text = r.found[:0], r.text[:0]
-	if jsonscan.ByteAt(text, 0) == '{' { // one pass validates it, and finds the first step of every field
-		valid = len(text) == jsonscan.Members(text, func(name, value []byte) {
-			name = r.unquote(name)
-			for _, i := range r.fields {
-				if r.terms[i].Path[0] == string(name) {
-					r.found = append(r.found, Value{Term: i, Bytes: value})
-				}
-			}
-		})
-		if valid {
-			for _, member := range r.found {
-				r.walk(member.Term, r.terms[member.Term].Path[1:], member.Bytes)
-			}
+// readJSON reads a value without a schema id, which may be in Kafka Connect's envelope.
+func (r *Reader) readJSON(text []byte) (err error) {
+	var payload schema.Payload
+	if !r.KeepsEnvelopes {
+		payload, err = r.connect.Decode(text)
+	}
+	if err != nil {
+		return err
+	}
+	if payload.JSON == nil {
+		return r.readFields(schema.Decoded{JSON: text})
+	}
+	r.result.InEnvelope = true
+	r.setDocument(true, payload.Declared)
+	for _, i := range r.fields {
+		path := r.terms[i].Path
+		if !schema.InEnvelope(path[0]) {
+			r.walk(place{term: i, path: path}, payload.JSON)
+			continue
 		}
-	} else if valid = jsonscan.SkipValue(text, 0) == len(text); valid {
-		for _, i := range r.fields {
-			r.walk(i, r.terms[i].Path, text)
+		r.walk(place{term: i, path: path}, text)
+		if r.Doubts != 0 && path[0] == schema.ConnectPayload { // an erasure must not depend on which name was given
+			r.walk(place{term: i, path: path[1:]}, payload.JSON)
 		}
 	}
-	return valid
+	return nil
 }
 
-// walk adds the values at a path in valid JSON.
-func (r *Reader) walk(term int, path []string, text []byte) {
+// setDocument prepares the walker. A document whose types are declared has neither wrappers nor hidden decimals.
+func (r *Reader) setDocument(marked, declared bool) {
+	r.marked, r.sought = marked, r.Doubts
+	if declared {
+		r.sought &^= BehindWrapper | InBase64
+	}
+}
+
+// readFields visits the values of the fields, unless the JSON is invalid.
+func (r *Reader) readFields(decoded schema.Decoded) error {
+	text := bytes.TrimSpace(decoded.JSON)
+	r.setDocument(decoded.Marked, decoded.Marked)
+	valid, stepped := r.findFirstSteps(text)
 	switch {
-	case text[0] == '[': // nested lists are flattened in the same loop, which keeps the time linear
-		kinds := r.result.Kinds[term]
-		for at := 0; at < len(text); at++ {
-			if c := text[at]; c != '[' && c != ']' && c != ',' && !jsonscan.IsSpace(c) {
-				end := jsonscan.SkipValue(text, at)
-				r.walk(term, path, text[at:end])
-				at = end - 1
-			}
+	case !valid:
+		return ErrNotJSON
+	case stepped:
+		for _, m := range r.found {
+			r.enter(place{term: m.term, path: r.terms[m.term].Path[1:]}, m.name, m.value)
 		}
-		r.result.Kinds[term] |= List
-		if r.kind == schema.Avro && isWrittenTime(text) {
-			r.result.Kinds[term] = kinds | Text
-		}
-	case len(path) == 0:
-		r.add(term, text)
-	case text[0] == '{':
-		jsonscan.Members(text, func(name, value []byte) {
-			if string(r.unquote(name)) == path[0] {
-				r.walk(term, path[1:], value)
-			}
-		})
-	}
-}
-
-// isWrittenTime reports whether a list is the number and the text of one time, as in schema.Frame.Written.
-func isWrittenTime(list []byte) bool {
-	return jsonscan.ByteAt(list, jsonscan.SkipNumber(list, 1)) == ',' && bytes.HasSuffix(list, []byte(`Z"]`))
-}
-
-func (r *Reader) add(term int, leaf []byte) {
-	start, traits, kind := len(r.text), Traits(0), Number
-	var exact []byte
-	switch leaf[0] {
-	case 'n':
-		r.result.Kinds[term] |= Other
-		return
-	case '{':
-		r.result.Traits[term] |= Object
-		return
-	case 't', 'f':
-		r.text, kind = append(r.text, leaf...), Boolean
-	case '"':
-		if kind = Text; r.kind == schema.Protobuf && jsonscan.SkipNumber(leaf, 1) == len(leaf)-1 {
-			kind = Other
-		}
-		text := r.unquote(leaf)
-		if HasFraction(text) {
-			r.text = append(r.text, text...)
-			exact, start = slices.Clip(r.text[start:]), len(r.text)
-		}
-		r.text, traits = appendText(r.text, text)
 	default:
-		r.text, traits = appendNumber(r.text, leaf)
+		for _, i := range r.fields {
+			r.walk(place{term: i, path: r.terms[i].Path}, text)
+		}
 	}
-	r.result.Traits[term] |= traits
-	r.result.Kinds[term] |= kind
-	r.result.Values = append(r.result.Values, Value{term, slices.Clip(r.text[start:]), exact})
+	return nil
 }
 
-// unquote returns the content of a JSON string, which is valid until the next call.
-func (r *Reader) unquote(quoted []byte) []byte {
-	text := quoted[1 : len(quoted)-1]
-	if bytes.IndexByte(text, '\\') < 0 {
-		return text
+// findFirstSteps validates text, and in the same pass fills r.found. stepped is false if the fields need a walk from
+// the start instead: text is no object, repeats its names, or may be a wrapper.
+func (r *Reader) findFirstSteps(text []byte) (valid, stepped bool) {
+	if jsonscan.ByteAt(text, 0) != '{' {
+		return jsonscan.SkipValue(text, 0) == len(text), false
 	}
-	r.scratch = appendUnescaped(r.scratch[:0], text)
-	return r.scratch
+	r.found = r.found[:0]
+	members, hasPayload, repeats := 0, false, false
+	end := jsonscan.Members(text, func(quoted, value []byte) {
+		name := r.nameOf(quoted)
+		members++
+		hasPayload = hasPayload || string(name) == schema.ConnectPayload
+		for _, i := range r.fields {
+			switch {
+			case r.terms[i].Path[0] != string(name):
+			case len(r.found) == len(r.fields):
+				repeats = true
+			default:
+				r.found = append(r.found, member{i, quoted, value})
+			}
+		}
+	})
+	mayWrap := r.sought&BehindWrapper != 0 && (members == 1 || hasPayload)
+	return end == len(text), !repeats && !mayWrap
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"iter"
 	"slices"
 	"strings"
 	"testing"
@@ -43,13 +44,32 @@ func newReader(t *testing.T, source schemas, names ...string) *term.Reader {
 	return term.NewReader(terms, func(f schema.Frame) (schema.Decoded, error) { return registry.Decode(t.Context(), f) })
 }
 
-func show(result *term.Result, err error) string {
+func (schemas) Subjects(context.Context, schema.ID) ([]string, error) { return nil, nil }
+
+// formerReader reads the fields v and v.v as an erasure of release 0.8 does.
+func formerReader(t *testing.T, source schemas) *term.Reader {
+	t.Helper()
+	fixed := schema.NewFixed(t.Context(), source, "t")
+	terms := []term.Term{{Path: []string{"v"}}, {Path: []string{"v", "v"}}}
+	reader := term.NewReader(terms, func(frame schema.Frame) (schema.Decoded, error) {
+		writer, err := fixed.Writer(frame.ID)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return writer.DecodeFormer(frame)
+	})
+	reader.KeepsEnvelopes = true
+	return reader
+}
+
+// show describes what a reader finds in a record.
+func show(reader *term.Reader, key, value []byte, headers iter.Seq2[[]byte, []byte]) string {
+	var text []string
+	result, err := reader.Read(key, value, headers, func(v term.Value) {
+		text = append(text, fmt.Sprintf("%d=%q", v.Term, v.Bytes))
+	})
 	if err != nil {
 		return err.Error()
-	}
-	var text []string
-	for _, value := range result.Values {
-		text = append(text, fmt.Sprintf("%d=%q", value.Term, value.Bytes))
 	}
 	if slices.Max(result.Traits) != 0 {
 		text = append(text, fmt.Sprintf("traits %d", result.Traits))
@@ -60,16 +80,25 @@ func show(result *term.Result, err error) string {
 	return strings.Join(text, " ")
 }
 
+func ignore(term.Value) {}
+
 const (
 	avroSchema = `{"type":"record","name":"R","fields":[{"name":"v","type":%s}]}`
 	protoFile  = `syntax = "proto3"; import "google/protobuf/timestamp.proto"; import "google/protobuf/wrappers.proto";
 		message M { enum E { OK = 0; FAILED = 1; } message N { int32 v = 1; } %s v = 1; }`
 )
 
-// Indexes and erasures store hashes of these values: a line of the golden file must never change.
+// Indexes and erasures store hashes of these values: a line of the golden files must never change.
 func TestCanonicalValuesAreStable(t *testing.T) {
+	golden.Check(t, "testdata/canonical.golden", canonicalValues(t, formerReader))
+	golden.Check(t, "testdata/typed.golden", canonicalValues(t, func(t *testing.T, source schemas) *term.Reader {
+		return newReader(t, source, "value:v", "value:v.v")
+	}))
+}
+
+func canonicalValues(t *testing.T, readerOf func(*testing.T, schemas) *term.Reader) string {
 	var got strings.Builder
-	reader := newReader(t, schemas{}, "value:v", "value:v.v")
+	reader := readerOf(t, schemas{})
 	for _, value := range []string{
 		`42`, `42.0`, `4.2e1`, `4200E-2`, `"42"`, `"42.0"`, `"4.2e1"`, `"042"`, `"0e12"`, `-0`, `-0.0`, `0.050`, `-1.5e-3`,
 		`1e3`, `1e18`, `1e999`, `0.1000000000000000001`, `18446744073709551615`, `18446744073709551616`,
@@ -78,7 +107,7 @@ func TestCanonicalValuesAreStable(t *testing.T) {
 		`"2026-03-01T00:00:00.000Z"`, `"2026-03-01T12:00:00.50+01:30"`, `"2026-03-01 12:00:00"`, `"2026-03-01 12:00"`,
 		`"2026-03-01-17"`, `1,`,
 	} {
-		fmt.Fprintf(&got, "JSON %s: %s\n", value, show(reader.Read(nil, []byte(`{"v":`+value+`}`), nil)))
+		fmt.Fprintf(&got, "JSON %s: %s\n", value, show(reader, nil, []byte(`{"v":`+value+`}`), nil))
 	}
 	logical := func(base, name string) string { return fmt.Sprintf(`{"type":%q,"logicalType":%q}`, base, name) }
 	twin := func(name string) string { return strings.Replace(fmt.Sprintf(avroSchema, `"int"`), "R", name, 1) }
@@ -114,10 +143,10 @@ func TestCanonicalValuesAreStable(t *testing.T) {
 		if err != nil {
 			t.Fatal(c, err)
 		}
-		reader := newReader(t, source, "value:v", "value:v.v")
-		fmt.Fprintf(&got, "%s %s %s: %s\n", c[0], c[1], c[2], show(reader.Read(nil, value, nil)))
+		reader := readerOf(t, source)
+		fmt.Fprintf(&got, "%s %s %s: %s\n", c[0], c[1], c[2], show(reader, nil, value, nil))
 	}
-	golden.Check(t, "testdata/canonical.golden", got.String())
+	return got.String()
 }
 
 func TestWrittenAndTypedValuesHaveTheFormOfRecords(t *testing.T) {
@@ -131,9 +160,10 @@ func TestWrittenAndTypedValuesHaveTheFormOfRecords(t *testing.T) {
 		{`"2026-03-01"`, "2026-03-01T01:00:00+01:00", time.Date(2026, 3, 1, 0, 0, 0, 0, time.UTC)},
 		{`"ab000000-0000-0000-0000-000000000000"`, "AB000000-0000-0000-0000-000000000000", [16]byte{0xab}},
 	} {
-		result, _ := reader.Read(nil, []byte(`{"v":`+c.stored+`}`), nil)
+		var want string
+		_, _ = reader.Read(nil, []byte(`{"v":`+c.stored+`}`), nil, func(v term.Value) { want = "x" + string(v.Bytes) })
 		typed, _ := term.AppendTyped([]byte("x"), c.typed)
-		written, want := field.AppendCanonical([]byte("x"), []byte(c.written)), "x"+string(result.Values[0].Bytes)
+		written := field.AppendCanonical([]byte("x"), []byte(c.written))
 		if string(typed) != want || string(written) != want {
 			t.Errorf("%s: typed %s, written %s, want %s", c.stored, typed, written, want)
 		}
@@ -162,22 +192,23 @@ func TestUndecodableIsNotAbsent(t *testing.T) {
 		`{"w":1}`: "", `7`: "", ` [{"v":1}] `: ` 2="1"`, `{"v":1`: " undecodable", "": " undecodable",
 		"\x00\x00\x00\x00\x01\x02": ` 2="1"`, "\x00\x00\x00\x00\x01": " undecodable", "\x00\x00\x00\x00\x09\x02": " undecodable",
 	} {
-		got := show(reader.Read([]byte("k"), []byte(value), headers("h", "a", "h", "b")))
+		got := show(reader, []byte("k"), []byte(value), headers("h", "a", "h", "b"))
 		if want = `0="k" 1="a" 1="b"` + want; got != want {
 			t.Errorf("%q: got %s, want %s", value, got, want)
 		}
 	}
-	if got := show(reader.Read(nil, nil, nil)); got != "" {
+	if got := show(reader, nil, nil, nil); got != "" {
 		t.Errorf("a tombstone has %s", got)
 	}
-	result, err := reader.Read(nil, []byte{4}, headers(schema.ValueHeader, "\x00\x00\x00\x00\x01"))
-	if got := show(result, err); got != `2="2"` || result.Schema.Number != 1 {
+	id := headers(schema.ValueHeader, "\x00\x00\x00\x00\x01")
+	result, _ := reader.Read(nil, []byte{4}, id, ignore)
+	if got := show(reader, nil, []byte{4}, id); got != `2="2"` || result.Schema.Number != 1 {
 		t.Errorf("with the id in a header: %s", got)
 	}
 	reader = term.NewReader([]term.Term{{Path: []string{"v"}}}, func(schema.Frame) (schema.Decoded, error) {
 		return schema.Decoded{}, schema.ErrUnavailable
 	})
-	if _, err := reader.Read(nil, []byte("\x00\x00\x00\x00\x01\x02"), nil); !errors.Is(err, schema.ErrUnavailable) {
+	if _, err := reader.Read(nil, []byte("\x00\x00\x00\x00\x01\x02"), nil, ignore); !errors.Is(err, schema.ErrUnavailable) {
 		t.Errorf("without a registry: %v", err)
 	}
 }
@@ -186,7 +217,7 @@ func TestReadingJSONDoesNotAllocate(t *testing.T) {
 	reader := newReader(t, schemas{}, "key", "header:h", "value:a.b", `value:["c.d"]`)
 	value := []byte(`{"\u0061":[{"b":1.50e1},{"b":"\u00e9\n"}],"c.d":["2026-03-01T12:00:00Z","2026-03-01-17"]}`)
 	some := headers("h", "a")
-	if allocs := testing.AllocsPerRun(10, func() { _, _ = reader.Read(value, value, some) }); allocs != 0 {
+	if allocs := testing.AllocsPerRun(10, func() { _, _ = reader.Read(value, value, some, ignore) }); allocs != 0 {
 		t.Errorf("%v allocations", allocs)
 	}
 }

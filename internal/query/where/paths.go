@@ -55,6 +55,8 @@ type document struct {
 	unresolved   error // if not nil, why a field that it lacks may have a value after all
 	err          error // why it has no fields
 	notJSON      error
+	connect      schema.ConnectDecoder
+	payload      []byte // decoded, if it is in Kafka Connect's envelope and a field of the payload is named
 }
 
 // reader returns the path with the given steps. text is how the user wrote it.
@@ -272,7 +274,7 @@ func (e *Evaluator) load(d *document) {
 		return
 	}
 	d.loaded, d.stored, d.raw, d.parsed, d.err = e.number, e.record.Value, nil, nil, nil
-	d.marked, d.unresolved = false, nil
+	d.marked, d.unresolved, d.payload = false, nil, nil
 	if d == &e.key {
 		d.stored = e.record.Key
 	}
@@ -286,6 +288,9 @@ func (e *Evaluator) load(d *document) {
 		text, d.err = e.decode(d, frame)
 	}
 	d.raw = bytes.TrimSpace(text)
+	if !framed && e.openEnvelope(d) {
+		return
+	}
 	if e.scan(&d.node) || d.stored == nil {
 		return
 	}

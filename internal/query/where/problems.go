@@ -39,12 +39,16 @@ func (e *Evaluator) probe(use *usage, n *node) {
 	for n.parent.raw == nil {
 		n = n.parent
 	}
-	if n.parent.raw[0] != '{' || n.inList {
+	object := n.parent.raw
+	if n.parent.parent == nil && n.root.payload != nil {
+		object = n.root.payload
+	}
+	if object[0] != '{' || n.inList {
 		return
 	}
 	const maxNames, maxNameBytes, maxEdits = 1000, 64, 2
 	var names []string
-	jsonscan.Members(n.parent.raw, func(quoted, _ []byte) {
+	jsonscan.Members(object, func(quoted, _ []byte) {
 		if len(names) < maxNames && len(quoted) < maxNameBytes {
 			_, name, _ := n.root.cutName(quoted)
 			names = append(names, string(name))

@@ -1,7 +1,6 @@
 package where
 
 import (
-	"math"
 	"slices"
 	"strings"
 	"time"
@@ -10,6 +9,7 @@ import (
 	"cel.dev/cel-go/common/types/ref"
 
 	"github.com/firnlog/firn/internal/query/records"
+	terms "github.com/firnlog/firn/internal/query/term"
 )
 
 // asTimes converts text to a time if the other operand is one, because JSON has no type for times.
@@ -46,39 +46,8 @@ type clock int64
 // timeOfDay parses text such as 9:00, 24:00 or 21:30:15.5.
 func timeOfDay(value ref.Val) (_ clock, valid bool) {
 	text, _ := value.(types.String)
-	if len(text) < len("9:00") || len(text) > len("15:04:05.999999999") || text[1] != ':' && text[2] != ':' {
-		return 0, false
-	}
-	rest, fraction, hasFraction := strings.Cut(string(text), ".")
-	hours, rest, _ := strings.Cut(rest, ":")
-	minutes, seconds, hasSeconds := strings.Cut(rest, ":")
-	const nanoDigits = 9
-	if hours == "" || len(minutes) != 2 || hasSeconds && len(seconds) != 2 ||
-		hasFraction && (!hasSeconds || fraction == "" || len(fraction) > nanoDigits) {
-		return 0, false
-	}
-	unit, total := time.Second, time.Duration(0)
-	for range len(fraction) {
-		unit /= 10
-	}
-	units := [...]time.Duration{time.Hour, time.Minute, time.Second, unit}
-	larger := time.Duration(math.MaxInt64)
-	for i, digits := range [...]string{hours, minutes, seconds, fraction} {
-		var n int64
-		for _, digit := range digits {
-			if digit < '0' || digit > '9' {
-				return 0, false
-			}
-			n = 10*n + int64(digit-'0')
-		}
-		unit = units[i]
-		part := time.Duration(n) * unit
-		if part >= larger {
-			return 0, false
-		}
-		total, larger = total+part, unit
-	}
-	return clock(total), true
+	at, valid := terms.ParseTimeOfDay(string(text))
+	return clock(at), valid
 }
 
 func isTimeOfDay(value ref.Val) bool {
@@ -102,9 +71,8 @@ func (e *Evaluator) ordering(standard function, operands []term) function {
 }
 
 func startsLikeDate(value ref.Val) bool {
-	const longest = len("2006-01-02 15:04:05.999999999 +07:00")
 	text, _ := value.(types.String)
-	return len(text) >= len(time.DateOnly) && len(text) <= longest && text[4] == '-' && text[7] == '-'
+	return len(text) >= len(time.DateOnly) && len(text) <= terms.MaxTimeBytes && text[4] == '-' && text[7] == '-'
 }
 
 // asTime converts text that is a date such as 2026-03-01, which may be followed by a time of day in any form that

@@ -7,13 +7,13 @@ import (
 	"slices"
 	"strconv"
 	"time"
-	"unicode/utf8"
 
 	"cel.dev/cel-go/common/types"
 	"cel.dev/cel-go/common/types/ref"
 	"cel.dev/cel-go/common/types/traits"
 
 	"github.com/firnlog/firn/internal/jsonscan"
+	terms "github.com/firnlog/firn/internal/query/term"
 	"github.com/firnlog/firn/internal/schema"
 )
 
@@ -174,15 +174,11 @@ func latin1(text string) []byte {
 	return data
 }
 
-// spellings returns the texts that are equal to bytes: their UTF-8, and what `firn consume` prints for them, which is
-// base64 for Protobuf and Latin-1 for Avro.
+// spellings returns the texts that are equal to bytes.
 func (e *Evaluator) spellings(data types.Bytes) [3]ref.Val {
 	e.spend(buildSteps+int64(len(data))/4, 0)
-	chars := make([]byte, 0, len(data))
-	for _, b := range data {
-		chars = utf8.AppendRune(chars, rune(b))
-	}
-	return [...]ref.Val{types.String(data), types.String(base64.StdEncoding.EncodeToString(data)), types.String(chars)}
+	all := terms.SpellingsOf(data)
+	return [...]ref.Val{types.String(all[0]), types.String(all[1]), types.String(all[2])}
 }
 
 // asTypeOf converts text that is compared with a duration or with bytes.

@@ -56,7 +56,12 @@ func (l *List) index() {
 
 func (l *List) hash(key []byte) entry {
 	var buffer [256]byte
-	sum := sha256.Sum256(append(append(buffer[:0], l.salt[:]...), key...))
+	return hashSalted(append(append(buffer[:0], l.salt[:]...), key...))
+}
+
+// hashSalted hashes a key that follows the salt.
+func hashSalted(salted []byte) entry {
+	sum := sha256.Sum256(salted)
 	return entry{binary.BigEndian.Uint64(sum[:]), binary.BigEndian.Uint64(sum[8:])}
 }
 

@@ -14,15 +14,17 @@ import (
 )
 
 // An encoded list is the magic, version 1, a byte that is 1 for offsets, the salt, the number of entries in 4 bytes,
-// the entries, the aliases and a CRC-32C of all that. Numbers are big endian. In a list of values, that byte is 2, and
-// the aliases are followed by the JSON of its content and the size of that JSON in 4 bytes.
+// the entries, the aliases and a CRC-32C of all that. Numbers are big endian. In a list of values, that byte is
+// ofValues or ofFields, and the aliases are followed by the JSON of its content and the size of that JSON in 4 bytes.
 const (
 	magic       = "FIRNKEYS\x01"
 	headerBytes = len(magic) + 1 + saltBytes + 4
 	entryBytes  = 16
-	ofValues    = 2
+	// ofValues is for headers alone, and for the fields of release 0.8. That release would misread a newer list of fields,
+	// so it has ofFields, for which 0.8 waits instead.
+	ofValues, ofFields = 2, 3
 	// MaxBytes is the size of the longest encoded list. JSON may double the size of a schema's text.
-	MaxBytes = headerBytes + 2*MaxEntries*entryBytes + 2*schema.MaxFixedBytes + MaxRows*maxRowBytes + crc32.Size
+	MaxBytes = headerBytes + 2*MaxEntries*entryBytes + 2*schema.MaxFixedBytes + 2*MaxRows*maxRowBytes + crc32.Size
 )
 
 func encodedBytes(entries int) int { return headerBytes + entries*entryBytes + crc32.Size }
@@ -44,6 +46,9 @@ func (l *List) Encode() []byte {
 	if l.content != nil {
 		text, _ := json.Marshal(l.content) // it cannot fail
 		data[len(magic)] = ofValues
+		if l.content.field().IsField() && !l.content.former {
+			data[len(magic)] = ofFields
+		}
 		data = binary.BigEndian.AppendUint32(append(data, text...), uint32(len(text)))
 	}
 	return binary.BigEndian.AppendUint32(data, checksum(data))
@@ -52,14 +57,14 @@ func (l *List) Encode() []byte {
 // Decode verifies and decodes the output of Encode.
 func Decode(data []byte) (*List, error) {
 	end, trailer := len(data)-crc32.Size, 0
-	if len(data) > encodedBytes(0) && data[len(magic)] == ofValues {
+	if len(data) > encodedBytes(0) && data[len(magic)] >= ofValues {
 		trailer = 4 + int(min(binary.BigEndian.Uint32(data[end-4:]), uint32(MaxBytes)))
 	}
 	count := (len(data) - trailer - encodedBytes(0)) / entryBytes
 	switch {
 	case count < 1 || len(data) > MaxBytes || len(data)-trailer != encodedBytes(count):
 		return nil, fmt.Errorf("a key list cannot have %d bytes", len(data))
-	case string(data[:len(magic)]) != magic || data[len(magic)] > ofValues:
+	case string(data[:len(magic)]) != magic || data[len(magic)] > ofFields:
 		return nil, fmt.Errorf("the format of the key list is not supported by release %s", buildinfo.Release)
 	case checksum(data[:end]) != binary.BigEndian.Uint32(data[end:]):
 		return nil, errors.New("the key list is corrupt: its checksum does not match")
@@ -80,8 +85,7 @@ func Decode(data []byte) (*List, error) {
 		aliases: all[listed:],
 	}
 	if trailer > 0 {
-		var err error
-		if l.content, err = decodeContent(data[end-trailer : end-4]); err != nil {
+		if err := l.decodeContent(data[end-trailer:end-4], data[len(magic)] == ofValues); err != nil {
 			return nil, fmt.Errorf("the key list is corrupt: %w", err)
 		}
 	}

@@ -13,7 +13,7 @@ func withRows(t *testing.T, wholeTopic bool, add func(*List)) *List {
 	if err != nil {
 		t.Fatal(err)
 	}
-	list = list.WithSchemas(t.Context(), renaming{}, "t", false)
+	list = list.WithSchemas(t.Context(), renaming{}, "t", Choices{})
 	add(list)
 	list.FinishRows(wholeTopic)
 	if list, err = Decode(list.Encode()); err != nil {

@@ -7,10 +7,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"iter"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/firnlog/firn/internal/query/term"
 	"github.com/firnlog/firn/internal/schema"
@@ -19,22 +19,35 @@ import (
 // maxTerms and maxTermBytes limit the fields and headers of a list, whose names the metadata stores too.
 const maxTerms, maxTermBytes = 32, 256
 
-// ErrReusedName means that a field's name does not show which field is meant.
-var ErrReusedName = errors.New("a name has stood for different fields")
+// Choices are the user's decisions on an erasure by fields.
+type Choices struct {
+	EraseUndecodable bool `json:"erase_undecodable"` // whether doubtful records are erased
+	// Unrelated has the paths of fields that schemas link to those of the erasure, but that have other ids.
+	Unrelated [][]string `json:"unrelated,omitempty"`
+}
 
 // content says where a record has the values of a list. docs/internals/format.md describes its JSON.
 type content struct {
-	Names            []string      `json:"terms"`
-	EraseUndecodable bool          `json:"erase_undecodable"`
-	Schemas          *schema.Fixed `json:"schemas"`
+	Names []string `json:"terms"`
+	Choices
+	Schemas *schema.Fixed `json:"schemas"`
 
 	terms []term.Term
-	saved bool // true if the list was decoded
+	lists func(string) bool // reports whether the list has a canonical value
+	saved bool              // true if the list was decoded
+	// former is true if release 0.8 has ordered the erasure. It then finishes by the rules of that release, because the
+	// user has decided only on the records that those found doubtful.
+	former bool
+	// Whether a Matcher has met Kafka Connect's envelope, and a field with text or with a number.
+	sawEnvelope, sawText, sawNumber atomic.Bool
 
 	mu        sync.Mutex        // guards the fields below
 	Spellings []schema.Spelling `json:"spellings"`
-	Rows      []row             `json:"rows,omitempty"`
+	Rows      rows              `json:"rows,omitempty"`
 	AllRows   bool              `json:"all_rows,omitempty"`
+	Kept      rows              `json:"kept_rows,omitempty"`
+	Envelopes bool              `json:"envelopes,omitempty"`
+	OnlyText  bool              `json:"only_text,omitempty"` // the fields had text in the topic, and no number
 	overflow  bool              // true if Rows lacks a record
 }
 
@@ -60,6 +73,23 @@ func parseTerms(names []string) (*content, error) {
 		c.Names = append(c.Names, t.String())
 	}
 	return c, nil
+}
+
+// ParseUnrelated returns Choices.Unrelated for the texts of fields, none of which may be among the terms.
+func ParseUnrelated(fields, terms []string) (paths [][]string, _ error) {
+	for _, field := range fields {
+		t, err := term.ParseField(field)
+		switch {
+		case err != nil:
+			return nil, err
+		case len(fields) > maxTerms || len(field) > maxTermBytes:
+			return nil, fmt.Errorf("an erasure takes up to %d unrelated fields of %d bytes", maxTerms, maxTermBytes)
+		case slices.Contains(terms, t.String()) || slices.Contains(terms, term.FieldPrefix+field):
+			return nil, fmt.Errorf("%s cannot be both a field of the erasure and unrelated to it", field)
+		}
+		paths = append(paths, t.Path)
+	}
+	return paths, nil
 }
 
 // field returns one of the fields, or the zero Term if all terms are headers. Its canonical form is that of the
@@ -104,10 +134,36 @@ func (l *List) reword(text string) string {
 
 // addValue returns the entry of a value in the file.
 func (l *List) addValue(value []byte) entry {
-	if l.content.mixed() || l.content.field().IsField() && term.HasFraction(value) {
+	c := l.content
+	if c.mixed() || c.field().IsField() && c.equalsOnlyItself(value) {
 		l.aliases = append(l.aliases, l.hash(value))
 	}
-	return l.hash(l.content.field().AppendCanonical(nil, value))
+	return l.hash(c.appendShared(nil, c.field().AppendCanonical(nil, value)))
+}
+
+// appendShared appends the form of a canonical value that the entries are hashes of.
+func (c *content) appendShared(dst, canonical []byte) []byte {
+	if c.former || !c.field().IsField() {
+		return append(dst, canonical...)
+	}
+	return term.AppendShared(dst, canonical)
+}
+
+// equalsOnlyItself reports whether a text in a field must be among the aliases, besides having an entry.
+func (c *content) equalsOnlyItself(text []byte) bool {
+	if c.former {
+		return term.HasFraction(text)
+	}
+	return term.EqualsOnlyItself(text)
+}
+
+// IsFormer reports whether a list of values follows the rules of release 0.8.
+func (l *List) IsFormer() bool { return l.content.former }
+
+// hasCanonical reports whether a list of values has an entry for a canonical value.
+func (l *List) hasCanonical(value string) bool {
+	_, found := l.search(l.hash(l.content.appendShared(nil, []byte(value))))
+	return found
 }
 
 // Terms returns the names of the fields and headers whose values the list has, or nil for keys and offsets.
@@ -123,10 +179,10 @@ func (l *List) ByKey() bool { return !l.byOffset && l.content == nil }
 
 // WithSchemas returns a copy of a list of values for one topic. Its Matchers read schemas from source, and Encode saves
 // those that they have needed.
-func (l *List) WithSchemas(ctx context.Context, source schema.Source, topic string, eraseUndecodable bool) *List {
+func (l *List) WithSchemas(ctx context.Context, source schema.Source, topic string, choices Choices) *List {
 	next := *l
 	next.content = &content{
-		Names: l.content.Names, terms: l.content.terms, EraseUndecodable: eraseUndecodable,
+		Names: l.content.Names, terms: l.content.terms, Choices: choices, lists: l.hasCanonical,
 		Schemas: schema.NewFixed(ctx, source, topic),
 	}
 	for _, t := range l.content.terms {
@@ -148,7 +204,7 @@ func (l *List) Spellings() []schema.Spelling {
 func (c *content) note(s schema.Spelling) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	s.Rivals, s.Written = false, false
+	s.Rivals, s.Written, s.Newest = false, false, false
 	if slices.Equal(s.Tagged, s.Path) {
 		s.Tagged = nil
 	}
@@ -167,173 +223,19 @@ func (c *content) asksFor(path []string) bool {
 	return slices.ContainsFunc(c.terms, func(t term.Term) bool { return slices.Equal(t.Path, path) })
 }
 
-func decodeContent(data []byte) (*content, error) {
-	c := &content{saved: true}
+func (c *content) rulesOut(path []string) bool {
+	return slices.ContainsFunc(c.Unrelated, func(unrelated []string) bool { return slices.Equal(unrelated, path) })
+}
+
+func (l *List) decodeContent(data []byte, former bool) error {
+	c := &content{saved: true, former: former, lists: l.hasCanonical}
 	if err := json.Unmarshal(data, c); err != nil {
-		return nil, err
+		return err
 	}
 	parsed, err := parseTerms(c.Names)
 	if err != nil || c.Schemas == nil {
-		return nil, errors.New("its terms or schemas are invalid")
+		return errors.New("its terms or schemas are invalid")
 	}
-	c.terms = parsed.terms
-	return c, nil
-}
-
-// HasValue reports whether the list has the value of a field.
-func (l *List) HasValue(v term.Value) bool {
-	_, found := l.findValue(v)
-	return found
-}
-
-func (l *List) findValue(v term.Value) (entry int, found bool) {
-	entry, found = l.search(l.hash(v.Bytes))
-	return entry, found && (v.Exact == nil || l.HasAlias(v.Exact))
-}
-
-// Match is what a Matcher has found in a record. It is valid until the next one.
-type Match struct {
-	Erase   bool
-	Entries []int // the indexes of the entries that match, each below List.Len
-	HasTerm bool  // whether the record has any value for one of the terms
-	// Undecodable is why the fields of a record without a matching header are unknown, or nil. It quotes no value. If it
-	// is schema.ErrNotFixed, the user has not decided on the record, and Erase is false.
-	Undecodable error
-}
-
-// Matcher matches records with a list of values. It is not safe for concurrent use.
-type Matcher struct {
-	list    *List
-	reader  *term.Reader
-	writers map[schema.ID]*schema.Writer
-	renamed map[writtenType]*term.Reader // reads the other names that a type has for the fields; nil if it has none
-
-	match   Match
-	written writtenType    // of the current record
-	decoded schema.Decoded // of the current record
-	failure error
-}
-
-type writtenType struct {
-	writer  *schema.Writer
-	message string
-}
-
-// Matcher returns a new Matcher, or nil for a list of keys or offsets.
-func (l *List) Matcher() *Matcher {
-	if l.content == nil {
-		return nil
-	}
-	m := &Matcher{list: l, writers: map[schema.ID]*schema.Writer{}, renamed: map[writtenType]*term.Reader{}}
-	m.reader = term.NewReader(l.content.terms, m.decode)
-	return m
-}
-
-func (m *Matcher) decode(frame schema.Frame) (_ schema.Decoded, err error) {
-	w, known := m.writers[frame.ID]
-	if !known {
-		if w, m.failure = m.list.content.Schemas.Writer(frame.ID); m.failure != nil {
-			return schema.Decoded{}, m.failure
-		}
-	}
-	if m.decoded, err = w.Decode(frame); err == nil {
-		m.writers[frame.ID], m.written = w, writtenType{w, m.decoded.Message}
-	}
-	return m.decoded, err
-}
-
-// Match reads a record. It fails only before the list was encoded: with the errors of schema.Fixed, or ErrReusedName.
-func (m *Matcher) Match(value []byte, headers iter.Seq2[[]byte, []byte]) (*Match, error) {
-	c := m.list.content
-	m.match, m.written, m.failure = Match{Entries: m.match.Entries[:0]}, writtenType{}, nil
-	if len(value) == 0 {
-		value = nil
-	}
-	result, err := m.reader.Read(nil, value, headers)
-	if err = cmp.Or(m.failure, err); err != nil {
-		return nil, err
-	}
-	for _, v := range result.Values {
-		m.see(v, c.terms[v.Term].IsField())
-	}
-	if m.written.writer != nil {
-		if err := m.readRenamed(); err != nil {
-			return nil, err
-		}
-	}
-	if m.match.Erase = len(m.match.Entries) > 0; !m.match.Erase && result.Undecodable != nil {
-		m.match.Undecodable = result.Undecodable
-		m.match.Erase = c.EraseUndecodable && !errors.Is(result.Undecodable, schema.ErrNotFixed)
-	}
-	return &m.match, nil
-}
-
-func (m *Matcher) see(v term.Value, isField bool) {
-	l := m.list
-	m.match.HasTerm = true
-	if !isField && l.content.mixed() {
-		if !l.HasAlias(v.Bytes) {
-			return
-		}
-		v.Bytes = l.content.field().AppendCanonical(nil, v.Bytes)
-	}
-	if at, found := l.findValue(v); found {
-		m.match.Entries = append(m.match.Entries, at)
-	}
-}
-
-func (m *Matcher) readRenamed() error {
-	reader, known := m.renamed[m.written]
-	if !known {
-		others, err := m.otherNames()
-		if err != nil {
-			return err
-		}
-		if len(others) > 0 {
-			reader = term.NewReader(others, nil)
-		}
-		m.renamed[m.written] = reader
-	}
-	if reader == nil {
-		return nil
-	}
-	result, err := reader.Read(nil, m.decoded.JSON, nil)
-	if err != nil {
-		return err
-	}
-	for _, v := range result.Values {
-		m.see(v, true)
-	}
+	c.terms, l.content = parsed.terms, c
 	return nil
-}
-
-// otherNames returns the paths that the current record's type has for the fields, except those asked for.
-func (m *Matcher) otherNames() (others []term.Term, _ error) {
-	c := m.list.content
-	for _, asked := range c.terms {
-		if !asked.IsField() {
-			continue
-		}
-		spellings, err := m.written.writer.Spellings(m.written.message, asked.Path)
-		if err != nil {
-			return nil, err
-		}
-		for _, s := range spellings {
-			other := term.Term{Path: s.Path}
-			c.note(s)
-			switch {
-			case c.asksFor(s.Path):
-			case s.Rivals && !c.saved:
-				return nil, fmt.Errorf("%w: %s is also a name of the field %s. Name only that field, or both", ErrReusedName,
-					asked.Field(), other.Field())
-			case s.Foreign && !c.saved:
-				return nil, fmt.Errorf("%w: %s is linked to the name %s, which another record type has too, or whose "+
-					"Protobuf number was reused. Name both if they have the same ids, or else erase by key, header or offset",
-					ErrReusedName, asked.Field(), other.Field())
-			case s.Written:
-				others = append(others, other)
-			}
-		}
-	}
-	return others, nil
 }

@@ -43,7 +43,7 @@ func expectMatches(t *testing.T, list *List) {
 		erase         bool
 	}{
 		{`{"who":42}`, "", true},
-		{`{"who":["x","42"]}`, "", true},
+		{`{"who":["x","42.0"]}`, "", true},
 		{`{"who":7,"id":42}`, "", false},
 		{"\x00\x00\x00\x00\x01\x54", "", true},
 		{"\x00\x00\x00\x00\x01\x56", "", false},
@@ -63,23 +63,42 @@ func expectMatches(t *testing.T, list *List) {
 }
 
 func TestAListOfValuesKeepsItsSchemasAndFormat(t *testing.T) {
-	const path = "testdata/values-v1.golden"
+	const path = "testdata/fields-v1.golden"
 	list := &List{salt: [saltBytes]byte{1}}
 	list.content, _ = parseTerms([]string{"value:who", "header:h", "value:who"})
 	list.entries = []entry{list.addValue([]byte("42.0")), list.addValue([]byte("private"))}
 	list.sort()
-	list = list.WithSchemas(t.Context(), renaming{}, "t", true)
+	list = list.WithSchemas(t.Context(), renaming{}, "t", Choices{EraseUndecodable: true})
 	expectMatches(t, list)
 	if bytes.Contains(list.Encode(), []byte("private")) {
 		t.Error("the list has a value")
 	}
 	golden.Check(t, path, hex.EncodeToString(list.Encode())+"\n")
 
+	expectStored(t, path)
+}
+
+func TestAnErasureOfRelease08FinishesAsItWasOrdered(t *testing.T) {
+	m := expectStored(t, "testdata/values-v1.golden").Matcher()
+	for value, erase := range map[string]bool{
+		`{"who":"42.00"}`: true, `{"who":{"long":42}}`: false, `{"schema":null,"payload":{"who":42}}`: false,
+	} {
+		if found, err := m.Match([]byte(value), nil); err != nil || found.Erase != erase || found.Doubt != nil {
+			t.Errorf("%s: %+v, %v", value, found, err)
+		}
+	}
+}
+
+func expectStored(t *testing.T, path string) *List {
+	t.Helper()
 	text, _ := os.ReadFile(path)
 	data, _ := hex.DecodeString(strings.TrimSpace(string(text)))
 	stored, err := Decode(data)
 	if err != nil {
 		t.Fatal(err)
+	}
+	if !bytes.Equal(stored.Encode(), data) {
+		t.Error("the list has changed")
 	}
 	expectMatches(t, stored)
 	if found, err := stored.Matcher().Match([]byte("\x00\x00\x00\x00\x04\x54"), nil); err != nil || found.Erase {
@@ -90,6 +109,7 @@ func TestAListOfValuesKeepsItsSchemasAndFormat(t *testing.T) {
 			t.Fatalf("%d of %d bytes are accepted", end, len(data))
 		}
 	}
+	return stored
 }
 
 func TestAListOfValuesRejectsBadInput(t *testing.T) {
@@ -140,7 +160,7 @@ func erases(t *testing.T, source history, field, line, value string) (bool, erro
 	if err != nil {
 		t.Fatal(err)
 	}
-	found, err := list.WithSchemas(t.Context(), source, "t", false).Matcher().Match([]byte(value), nil)
+	found, err := list.WithSchemas(t.Context(), source, "t", Choices{}).Matcher().Match([]byte(value), nil)
 	return err == nil && found.Erase, err
 }
 
@@ -150,7 +170,8 @@ func TestTextIDsThatDifferInTrailingZerosAreDifferentPeople(t *testing.T) {
 		erase    bool
 	}{
 		{"3.1", `"3.1"`, true}, {"3.10", `"3.10"`, true}, {"3.1", `"3.10"`, false}, {"3.10", `"3.1"`, false},
-		{"3.1", "3.10", true}, {"3.10", "3.1", true}, {"42.0", "42", true}, {"42", `"42.0"`, true},
+		{"3.1", "3.10", true}, {"3.10", "3.1", true}, {"42.0", "42", true}, {"42", `"42.0"`, false},
+		{"42.0", `"42"`, false}, {"42", `"42"`, true},
 	} {
 		if got, err := erases(t, nil, "id", c.line, `{"id":`+c.id+"}"); got != c.erase || err != nil {
 			t.Errorf("the line %s and the id %s: %t, %v", c.line, c.id, got, err)
@@ -185,9 +206,10 @@ func TestAReusedProtobufNumberDoesNotEraseAnotherField(t *testing.T) {
 	const value = "\x00\x00\x00\x00\x01\x00\x08\x2a" // field 1 is 42
 	old, who := message("M", "int64 id = 1;"), message("M", "int64 who = 1;")
 	for name, source := range map[string]history{
-		"after its removal":  {old, message("M", ""), who},
-		"with another type":  {old, message("M", "string who = 1;")},
-		"in another message": {old, message("User", "int64 who = 1;")},
+		"in the next version": {old, who},
+		"after its removal":   {old, message("M", ""), who},
+		"with another type":   {old, message("M", "string who = 1;")},
+		"in another message":  {old, message("User", "int64 who = 1;")},
 	} {
 		if got, err := erases(t, source, "who", "42", value); !errors.Is(err, ErrReusedName) {
 			t.Errorf("a number that is reused %s: %t, %v", name, got, err)
@@ -195,8 +217,19 @@ func TestAReusedProtobufNumberDoesNotEraseAnotherField(t *testing.T) {
 	}
 	for _, later := range []string{who, message("M", ""), message("N", "int64 who = 1;")} {
 		source := history{old, who, later}
-		if got, err := erases(t, source, "who", "42", value); !got {
-			t.Errorf("user 42 in %s is kept: %v", source, err)
+		for _, c := range []struct {
+			terms   []string
+			choices Choices
+			erase   bool
+		}{
+			{[]string{"value:who", "value:id"}, Choices{}, true},
+			{[]string{"value:who"}, Choices{EraseUndecodable: true, Unrelated: [][]string{{"id"}}}, false},
+		} {
+			list, _, _ := ReadValues(strings.NewReader("42"), Text, c.terms, "")
+			found, err := list.WithSchemas(t.Context(), source, "t", c.choices).Matcher().Match([]byte(value), nil)
+			if err != nil || found.Erase != c.erase || found.Doubt != nil || found.Resembles == c.erase {
+				t.Errorf("user 42 in %s with %+v: %+v, %v", source, c, found, err)
+			}
 		}
 	}
 }

@@ -79,11 +79,12 @@ func valuesOf(list *keylist.List, unreached func(rows string)) *export.Values {
 		matcher := list.Matcher()
 		return func(value []byte, headers iter.Seq2[[]byte, []byte]) (erase, unknown bool, _ error) {
 			m, err := matcher.Match(value, headers)
-			return err == nil && m.Erase, err == nil && !m.Erase && m.Undecodable != nil, err
+			return err == nil && m.Erase, err == nil && !m.Erase && m.Doubt != nil, err
 		}
 	}
 	return &export.Values{
-		Fields: list.Spellings(), Has: list.HasValue, Found: list.HasRow, FoundAll: list.HasAllRows(),
+		Fields: list.Spellings(), Enveloped: list.HasEnvelopes(), Former: list.IsFormer(), Judge: list.JudgeCell,
+		Found: list.HasRow, FoundAll: list.HasAllRows(), Kept: list.KeepsRow,
 		NewMatcher: newMatcher, Unreached: unreached,
 	}
 }
