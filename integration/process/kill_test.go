@@ -108,14 +108,14 @@ func (l *loader) finish() {
 }
 
 // TestNothingAcknowledgedIsLostByKilling kills a node with SIGKILL, again and again, while it takes in what a
-// producer with acks=all sends: to a topic that stays local, and to one that sinks into the bucket. Nearly every kill
-// must cut a request off, or it would test a quiet node.
+// producer with acks=all sends: to a topic that stays local, and to one that sinks into the bucket. A kill counts only
+// if it cuts a request off, since it would otherwise test a quiet node.
 //
 // Repeated kills lose no acknowledged record.
 //
 //suite:gate
 func TestNothingAcknowledgedIsLostByKilling(t *testing.T) {
-	const kills, mostQuiet = 50, 5
+	const kills = 50
 	set := []string{"log.retention.check.interval.ms=200", "remote.log.manager.task.interval.ms=200"}
 	node := Serve(t, Options{Set: set})
 	set = append(set, "listeners=PLAINTEXT://"+node.Kafka) // clients come back to where they were
@@ -124,9 +124,8 @@ func TestNothingAcknowledgedIsLostByKilling(t *testing.T) {
 	loaders := []*loader{
 		startLoader(t, node, "stays", kgo.ZstdCompression()), startLoader(t, node, "sinks", kgo.NoCompression()),
 	}
-	quiet := 0
-	began := time.Now()
-	for round := range int64(kills) {
+	quiet, began := 0, time.Now()
+	for round := int64(0); round < kills; {
 		for _, l := range loaders {
 			l.waitFor(l.acked.Load() + 300 + 11*round)
 		}
@@ -138,12 +137,14 @@ func TestNothingAcknowledgedIsLostByKilling(t *testing.T) {
 		}
 		if loaders[0].cut.Load()+loaders[1].cut.Load() == before {
 			quiet++
+		} else {
+			round++
+		}
+		if quiet > 10*kills {
+			t.Fatal("the producers have no requests in flight")
 		}
 	}
-	t.Logf("%d kills in %v, %d of them with no request in flight", kills, time.Since(began), quiet)
-	if quiet > mostQuiet {
-		t.Errorf("%d kills found no request in flight", quiet)
-	}
+	t.Logf("%d kills in %v, and %d more with no request in flight", kills, time.Since(began), quiet)
 	for _, l := range loaders {
 		l.finish()
 		expectAll(t, node, l)
