@@ -105,6 +105,7 @@ func TestHistoryBillCountsADedicatedControllerAndDeletedTopics(t *testing.T) {
 	})
 }
 
+//suite:compat
 func TestHistoryCountsABackfillOnceAndSavesNoHiddenRecords(t *testing.T) {
 	testbed.InCluster(t, 1, 1, []string{"firn.console.prices=gb_month=1,writes=1"}, func(c *testbed.Cluster) {
 		registry, equip := prometheus.NewRegistry(), c.Member(1).Equip

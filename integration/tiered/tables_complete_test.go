@@ -127,6 +127,8 @@ func (c *completeness) disturb() (heal func()) {
 
 // firn.export.table and kills, failovers, transactions: one transaction is always open, and complete_through advances
 // without ever passing a record that the table lacks.
+//
+//suite:compat
 func TestTablesHaveEveryRecordThatWasCommittedBeforeCompleteThrough(t *testing.T) {
 	first, count := testbed.Seeds(t, 2)
 	for seed := first; seed < first+count; seed++ {
