@@ -7,8 +7,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"github.com/firnlog/firn/cmd/firn/cli"
 	"github.com/firnlog/firn/metastore/command"
 )
@@ -68,18 +66,7 @@ func TestOperateUploadAndUsage(t *testing.T) {
 // A node in the test's process cannot maintain tables.
 func TestOperateListsTables(t *testing.T) {
 	t.Parallel()
-	b := &fakeBroker{intercept: func(response kmsg.Response) bool {
-		switch r := response.(type) {
-		case *kmsg.ApiVersionsResponse:
-			r.ApiKeys = append(r.ApiKeys, kmsg.ApiVersionsResponseApiKey{ApiKey: kmsg.DescribeConfigs.Int16(), MaxVersion: 4})
-		case *kmsg.DescribeConfigsResponse:
-			r.Resources = []kmsg.DescribeConfigsResponseResource{{ResourceName: "t", Configs: []kmsg.DescribeConfigsResponseResourceConfig{
-				{Name: "firn.export.table", Value: new("shop.orders")},
-			}}}
-			return true
-		}
-		return false
-	}}
+	b := brokerWithTable()
 	routes := http.NewServeMux()
 	routes.HandleFunc("/api/v1/topics/t/table", func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "application/json")

@@ -16,18 +16,7 @@ import (
 // withTableStatuses returns a shell whose topic t has the table shop.orders, and the flag for an HTTP API that reports
 // the statuses in turn and then repeats the last.
 func withTableStatuses(t *testing.T, statuses ...view.TopicTable) (s shell, flag string) {
-	b := &fakeBroker{intercept: func(response kmsg.Response) bool {
-		switch r := response.(type) {
-		case *kmsg.ApiVersionsResponse:
-			r.ApiKeys = append(r.ApiKeys, kmsg.ApiVersionsResponseApiKey{ApiKey: kmsg.DescribeConfigs.Int16(), MaxVersion: 4})
-		case *kmsg.DescribeConfigsResponse:
-			r.Resources = []kmsg.DescribeConfigsResponseResource{{ResourceName: "t", Configs: []kmsg.DescribeConfigsResponseResourceConfig{
-				{Name: "firn.export.table", Value: new("shop.orders")},
-			}}}
-			return true
-		}
-		return false
-	}}
+	b := brokerWithTable()
 	var asked atomic.Int64
 	routes := http.NewServeMux()
 	routes.HandleFunc("/api/v1/topics/t/table", func(w http.ResponseWriter, _ *http.Request) {
@@ -76,4 +65,20 @@ func TestTablesAreFoundByTheirNames(t *testing.T) {
 	s.expectWords(t, "table wait t"+server, cli.ExitFailed, "no managed table t")
 	s.expectWords(t, "table wait shop.orders --through soon"+server, cli.ExitUsage, "not a time")
 	s.expectWords(t, "table wait shop.orders --through 1799453700"+server, cli.ExitUsage, "milliseconds")
+}
+
+// brokerWithTable returns a broker whose topic t has the table shop.orders.
+func brokerWithTable() *fakeBroker {
+	return &fakeBroker{intercept: func(response kmsg.Response) bool {
+		switch r := response.(type) {
+		case *kmsg.ApiVersionsResponse:
+			r.ApiKeys = append(r.ApiKeys, kmsg.ApiVersionsResponseApiKey{ApiKey: kmsg.DescribeConfigs.Int16(), MaxVersion: 4})
+		case *kmsg.DescribeConfigsResponse:
+			r.Resources = []kmsg.DescribeConfigsResponseResource{{ResourceName: "t", Configs: []kmsg.DescribeConfigsResponseResourceConfig{
+				{Name: "firn.export.table", Value: new("shop.orders")},
+			}}}
+			return true
+		}
+		return false
+	}}
 }
